@@ -95,9 +95,8 @@ func (s *clusterScan) findPrefixes(ctx context.Context, kv kube.Getter) ([]strin
 // choosePrefixes returns the requested prefixes if they have objects, or detects
 // them if none was requested.
 func (s *clusterScan) choosePrefixes(ctx context.Context) ([]string, error) {
-	kv := s.keys()
 	if s.opts.Prefixes == nil {
-		found, err := s.findPrefixes(ctx, kv)
+		found, err := s.findPrefixes(ctx, s.keys())
 		if err == nil && len(found) == 0 {
 			err = ErrNotKubernetes
 		}
@@ -107,7 +106,7 @@ func (s *clusterScan) choosePrefixes(ctx context.Context) ([]string, error) {
 		return found, nil
 	}
 	for _, prefix := range s.opts.Prefixes {
-		holds, err := holdsObjects(ctx, kv, prefix)
+		holds, err := kube.Prober{KV: s.client, Timeout: s.opts.Timeout}.HasObjects(ctx, prefix)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("scan cluster: %w", err)
@@ -116,48 +115,6 @@ func (s *clusterScan) choosePrefixes(ctx context.Context) ([]string, error) {
 		}
 	}
 	return s.opts.Prefixes, nil
-}
-
-// holdsObjects reports whether prefix has an object of a built-in resource, by
-// the same rules as for a database file. A matching key is not enough, because it
-// may belong to another prefix. If the user may not read some keys, holdsObjects
-// assumes that they are objects.
-func holdsObjects(ctx context.Context, kv kube.Getter, prefix string) (bool, error) {
-	const few = 8 // keys to read for each resource, in case the first ones are not objects
-	_, enough := kube.Markers(prefix)
-	denied := false
-	for _, dir := range objectDirs(prefix) {
-		resp, err := kv.Get(ctx, dir, clientv3.WithPrefix(), clientv3.WithLimit(few), clientv3.WithKeysOnly())
-		if errors.Is(err, rpctypes.ErrPermissionDenied) {
-			denied = true
-			continue
-		}
-		if err != nil {
-			return false, err
-		}
-		for _, found := range resp.Kvs {
-			if enough == 1 || kube.IsBuiltInObject(prefix, found.Key) {
-				return true, nil
-			}
-		}
-	}
-	return denied, nil
-}
-
-// objectDirs returns the directories that can contain objects under prefix,
-// Secrets first.
-func objectDirs(prefix string) []string {
-	dirs := kube.StoragePrefixes(prefix, secretsResource())
-	kinds, _ := kube.Markers(prefix)
-	for _, kind := range kinds {
-		dirs = append(dirs, prefix+"/"+kind+"/")
-	}
-	for _, r := range kube.BuiltIns() {
-		if dir := prefix + "/" + r.Path + "/"; !slices.Contains(dirs, dir) {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
 }
 
 func (s *clusterScan) wantsHistory() bool { return slices.Contains(s.opts.Places, History) }

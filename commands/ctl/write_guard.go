@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -53,19 +54,23 @@ func (t *tree) confirmChange(question string) error {
 // registry is the prefix of Kubernetes in k3s and RKE2.
 const registry = "/registry"
 
+// guardsAtOnce is the number of writes that are checked side by side.
+const guardsAtOnce = 128
+
 // writeCheck finds the dangerous ones among some writes. It judges each directory once, and sends its
 // requests side by side, so that its round trips do not grow with the number of writes.
 type writeCheck struct {
-	keys  *keyspace.Cluster
-	known []string // prefixes of Kubernetes that are known already
+	keys   *keyspace.Cluster
+	prober kube.Prober
+	known  []string // prefixes of Kubernetes that are known already
 
-	dirs      dirVerdicts // around the writes
-	all       keyCount    // of the cluster, if a range is deleted
-	bootstrap keyCount    // of distro.BootstrapPrefix, if a write is near it
+	dirs      kube.Verdicts // around the writes
+	all       keyCount      // of the cluster, if a range is deleted
+	bootstrap keyCount      // of distro.BootstrapPrefix, if a write is near it
 }
 
 func newWriteCheck(client *clientv3.Client, timeout time.Duration, known []string) *writeCheck {
-	return &writeCheck{keys: &keyspace.Cluster{Client: client, Timeout: timeout}, known: known}
+	return &writeCheck{keys: &keyspace.Cluster{Client: client, Timeout: timeout}, prober: kube.Prober{KV: client, Timeout: timeout}, known: known}
 }
 
 func (t *tree) writeCheck(client *clientv3.Client) *writeCheck {
@@ -79,22 +84,30 @@ func (c *writeCheck) questions(ctx context.Context, ops ...clientv3.Op) (questio
 	own := sync.OnceValues(func() (*clientv3.GetResponse, error) {
 		return c.keys.Get(ctx, ownPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithRev(c.all.revision))
 	})
-	questions, err = sideBySide(ops, func(op clientv3.Op) (string, error) { return c.question(ctx, op, own) })
+	questions = make([]string, len(ops))
+	var group errgroup.Group
+	group.SetLimit(guardsAtOnce)
+	for i, op := range ops {
+		group.Go(func() (err error) {
+			questions[i], err = c.question(ctx, op, own)
+			return err
+		})
+	}
+	err = group.Wait()
 	return slices.DeleteFunc(questions, func(q string) bool { return q == "" }), err
 }
 
 // lookAround reads what several of ops may need.
 func (c *writeCheck) lookAround(ctx context.Context, ops ...clientv3.Op) {
-	var dirs []string
+	var keys []string
 	var group sync.WaitGroup
 	for _, op := range ops {
 		if c.knownAbove(op) == "" && !wholeKeyspace(op) {
-			dirs = append(dirs, ancestors(string(op.KeyBytes()))...)
-			dirs = append(dirs, overlapping(op, kube.UsualPrefixes())...)
+			keys = append(append(keys, string(op.KeyBytes())), usualPrefixesIn(op)...)
 		}
 	}
 	if slices.ContainsFunc(ops, isNearBootstrap) {
-		dirs = append(dirs, registry)
+		keys = append(keys, registry+"/")
 		group.Go(func() {
 			c.bootstrap = c.count(ctx, clientv3.OpGet(distro.BootstrapPrefix+"/", clientv3.WithPrefix()), 0)
 		})
@@ -102,9 +115,7 @@ func (c *writeCheck) lookAround(ctx context.Context, ops ...clientv3.Op) {
 	if slices.ContainsFunc(ops, isBoundedDeletion) {
 		group.Go(func() { c.all = c.count(ctx, clientv3.OpGet("\x00", clientv3.WithFromKey()), 0) })
 	}
-	bounded, cancel := context.WithTimeout(ctx, c.keys.Timeout)
-	defer cancel()
-	c.dirs = judgeDirs(bounded, c.keys.Client, dirs)
+	c.dirs = c.prober.Judge(ctx, keys...)
 	group.Wait()
 }
 
@@ -124,7 +135,7 @@ func isBoundedDeletion(op clientv3.Op) bool {
 
 // question returns the question to ask before a dangerous op, or "". own lists etcdkit's own keys.
 func (c *writeCheck) question(ctx context.Context, op clientv3.Op, own ownKeys) (string, error) {
-	if isNearBootstrap(op) && c.bootstrap.keys > 0 && c.dirs[registry].isKube {
+	if prefix, _ := c.dirs.Around(registry + "/"); prefix != "" && isNearBootstrap(op) && c.bootstrap.keys > 0 {
 		return "change " + distro.BootstrapPrefix + ", where k3s and RKE2 keep the certificates and encryption keys of the cluster?", nil
 	}
 	if op.IsDelete() {
@@ -177,16 +188,24 @@ func (c *writeCheck) kubePrefixIn(ctx context.Context, op clientv3.Op) (string, 
 	if prefix := c.knownAbove(op); prefix != "" {
 		return prefix, nil
 	}
-	if prefix, err := c.dirs.first(ancestors(string(op.KeyBytes()))); prefix != "" || err != nil || len(op.RangeBytes()) == 0 {
+	if prefix, err := c.dirs.Around(string(op.KeyBytes())); prefix != "" || err != nil || len(op.RangeBytes()) == 0 {
 		return prefix, err
 	}
 	if known := overlapping(op, c.known); len(known) > 0 {
 		return known[0], nil
 	}
-	if prefix, err := c.dirs.first(overlapping(op, kube.UsualPrefixes())); prefix != "" || err != nil {
+	if prefix, err := c.dirs.Around(usualPrefixesIn(op)...); prefix != "" || err != nil {
 		return prefix, err
 	}
-	return searchRange(ctx, c.keys, string(op.KeyBytes()), string(op.RangeBytes()))
+	return c.prober.Within(ctx, c.keys.ReadRange, string(op.KeyBytes()), string(op.RangeBytes()))
+}
+
+// usualPrefixesIn returns the first possible key of each usual prefix that overlaps the range of op.
+func usualPrefixesIn(op clientv3.Op) (keys []string) {
+	for _, prefix := range overlapping(op, kube.UsualPrefixes()) {
+		keys = append(keys, prefix+"/")
+	}
+	return keys
 }
 
 // knownAbove returns the known prefix that contains the first key of op, if any.

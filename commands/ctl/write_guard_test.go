@@ -1,12 +1,15 @@
 package ctl
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 
@@ -44,7 +47,7 @@ func TestDeletionsThatTouchKubernetes(t *testing.T) {
 		"another prefix":                             {op: prefix("/tenants/one/configmaps/"), want: "under /tenants/one?"},
 		"a range around one that nobody usually has": {op: prefix("/ten"), want: "under /tenants/one?"},
 		"other programs' keys":                       {op: prefix("/app/")},
-		"a prefix too deep to be found":              {op: prefix("/a/b/c/d/e/f/secrets/")},
+		"names of only one kind":                     {op: prefix("/a/b/c/d/e/f/secrets/")},
 		"which the node's files tell":                {op: prefix("/a/b/c/d/e/f/secrets/"), known: []string{"/a/b/c/d/e/f"}, want: "under /a/b/c/d/e/f?"},
 		"and a range around it":                      {op: prefix("/a/b"), known: []string{"/a/b/c/d/e/f"}, want: "under /a/b/c/d/e/f?"},
 		"beside a known one":                         {op: prefix("/app/"), known: []string{"/a/b/c/d/e/f"}},
@@ -91,24 +94,75 @@ func kubePrefixInApp(t *testing.T, client *clientv3.Client) (string, error) {
 	return check.kubePrefixIn(t.Context(), op)
 }
 
-// etcd before 3.7 loads the value of each key that it lists.
-func TestADeletionSkipsASeriesOfLargeValues(t *testing.T) {
+// Outside the keys to change, the guard reads a few names. It reads a value only if that decides whether one of the keys is an object.
+func TestTheGuardReadsLittleOutsideOfItsKeys(t *testing.T) {
+	t.Parallel()
+	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	const size = 10 << 10
+	for _, dir := range []string{"/app/secrets/a", "/app/jobs/a", "/app/prod/config", "/registry/pods/a", "/registry/secrets/a"} {
+		etcdtest.PutEach(t, client, 20, strings.Repeat("x", size), func(i int) string { return fmt.Sprintf("%s/%d", dir, i) })
+	}
+	var puts []clientv3.Op
+	for i := range 120 {
+		puts = append(puts, clientv3.OpPut(fmt.Sprint("/app/prod/config/setting-", i), "x"))
+	}
+	for name, tc := range map[string]struct {
+		ops              []clientv3.Op
+		requests, values int
+	}{
+		"no directory":               {[]clientv3.Op{clientv3.OpPut("/color", "x"), clientv3.OpPut("app/color", "x")}, 0, 0},
+		"many writes":                {puts, 1, 0},
+		"a deep key":                 {[]clientv3.Op{clientv3.OpDelete("/app" + strings.Repeat("/x", 30))}, 1, 0},
+		"an object":                  {[]clientv3.Op{clientv3.OpPut("/registry/pods/a/1", "x")}, 1, 0},
+		"a key named like an object": {[]clientv3.Op{clientv3.OpPut("/app/secrets/a/new", "x")}, 2, 1},
+	} {
+		check, kv := newWriteCheck(client, time.Minute, nil), &valueCounter{KV: client}
+		check.prober.KV = kv
+		cost.Take()
+		_, err := check.questions(t.Context(), tc.ops...)
+		if requests, _ := cost.Take(); err != nil || requests != tc.requests || kv.bytes.Load() != int64(tc.values*size) {
+			t.Errorf("%s: %v after %d requests and %d bytes of values", name, err, requests, kv.bytes.Load())
+		}
+	}
+}
+
+// valueCounter counts the bytes of the values that transactions return.
+type valueCounter struct {
+	clientv3.KV
+	bytes atomic.Int64
+}
+
+func (c *valueCounter) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
+	resp, err := c.KV.Do(ctx, op)
+	for _, part := range (*pb.TxnResponse)(resp.Txn()).GetResponses() {
+		for _, kv := range part.GetResponseRange().GetKvs() {
+			c.bytes.Add(int64(len(kv.Value)))
+		}
+	}
+	return resp, err
+}
+
+func TestADeletionStopsReadingAtAControlPlane(t *testing.T) {
+	t.Parallel()
+	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	etcdtest.PutEach(t, client, 2, "x", func(i int) string { return []string{"/app/a/configmaps/a/b", "/app/a/namespaces/a"}[i] })
+	const pods = 5000
+	etcdtest.PutEach(t, client, pods, "x", func(i int) string { return fmt.Sprint("/app/a/pods/a/", i) })
+	if prefix, err := kubePrefixInApp(t, client); prefix != "/app/a" || err != nil || cost.Listed() >= pods {
+		t.Errorf("got %q, %v after %d keys", prefix, err, cost.Listed())
+	}
+}
+
+// The directories of a control plane at "/" are closed to a user who owns only one that is named like a resource.
+func TestTheGuardDoesNotAskAUserAboutItsOwnDirectory(t *testing.T) {
 	t.Parallel()
 	endpoints := etcdtest.Start(t, embedded.Options{}).Endpoints()
-	old, cost := etcdtest.MeteredClient(t, endpoints...)
-	large := strings.Repeat("x", seriesBytes)
-	for part := range 20 {
-		etcdtest.PutEach(t, old, 50, large, func(i int) string { return fmt.Sprintf("/app/release-%d", 50*part+i) })
-	}
-	etcdtest.PutEach(t, old, 1, "k8s\x00", func(int) string { return "/app/remote/pods/a/b" })
-	prefix, err := kubePrefixInApp(t, old)
-	if listed := cost.Listed(); prefix != "/app/remote" || err != nil || listed > 2*firstNames {
-		t.Errorf("got %q, %v after %d keys", prefix, err, listed)
-	}
-
-	etcdtest.PutEach(t, old, 1, "k8s\x00", func(int) string { return "/app/release-5x/pods/a/b" })
-	if prefix, err := kubePrefixInApp(t, etcdtest.Client(t, endpoints...)); !strings.HasPrefix(prefix, "/app/release-5x") || err != nil {
-		t.Errorf("with a stream, all names count: got %q, %v", prefix, err)
+	root := etcdtest.Client(t, endpoints...)
+	etcdtest.PutEach(t, root, 1, "x", func(int) string { return "/jobs/a/b" })
+	etcdtest.EnableAuth(t, root, "root", etcdtest.User{Name: "app", Password: "app", Prefix: "/jobs/"})
+	client := etcdtest.ClientOf(t, clientv3.Config{Endpoints: endpoints, Username: "app", Password: "app"})
+	if questions, err := newWriteCheck(client, time.Minute, nil).questions(t.Context(), clientv3.OpDelete("/jobs/a/b")); len(questions) > 0 || err != nil {
+		t.Errorf("got %q, %v", questions, err)
 	}
 }
 

@@ -94,7 +94,7 @@ func DiscoverAll(ctx context.Context, kv Getter, read RangeReader, likely ...str
 func PrefixesInUse(ctx context.Context, kv Getter, prefixes []string) (used []string, err error) {
 	for _, prefix := range prefixes {
 		resp, err := kv.Get(ctx, prefix+"/", clientv3.WithPrefix(), clientv3.WithLimit(1), clientv3.WithKeysOnly())
-		if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
+		if unlessDenied(err) != nil {
 			return nil, err
 		}
 		if err != nil || len(resp.Kvs) > 0 {
@@ -154,7 +154,7 @@ func newSearch(kv Getter, likely []string) *search {
 		samples: map[[2]string]int{}, firstKey: map[string][]byte{}, skipped: map[string]bool{},
 	}
 	for _, prefix := range slices.Concat(likely, UsualPrefixes()) {
-		kinds, _ := Markers(prefix)
+		kinds, _ := markerKinds(prefix)
 		for _, kind := range kinds {
 			s.clues = append(s.clues, clue{keyRange: keysBelow(prefix + "/" + kind), prefix: prefix, kind: kind})
 		}
@@ -262,9 +262,7 @@ func (s *search) addSample(c clue, kvs []*mvccpb.KeyValue) {
 	if !c.isGuess() {
 		s.samples[[2]string{c.prefix, c.kind}]++
 	}
-	for _, kv := range kvs {
-		s.finder.Add(kv.Key, kv.Value)
-	}
+	s.finder.addAll(kvs)
 }
 
 // addPage notes the clues on the first page of a listing, and what is left of the listing.

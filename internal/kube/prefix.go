@@ -77,12 +77,6 @@ func (f *Finder) Add(key, value []byte) {
 // Knows reports whether the prefix of a key is already certain, so that Add ignores it.
 func (f *Finder) Knows(key []byte) bool { return f.isLast && IsBuiltInObject(f.last, key) }
 
-// Needs reports whether the value of a key can matter to Add.
-func (f *Finder) Needs(key []byte) bool {
-	_, _, ok := f.question(key)
-	return ok
-}
-
 // question returns the prefix and the resource that the value of a key can be evidence for.
 func (f *Finder) question(key []byte) (prefix, kind string, ok bool) {
 	if f.Knows(key) {

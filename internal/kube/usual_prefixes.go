@@ -19,13 +19,22 @@ func IsBelowUsualPrefix(key string) bool {
 
 const openshiftPrefix = "/openshift.io"
 
-// Markers returns kinds of objects that identify the prefix of an API server.
+// markerKinds returns kinds of objects that identify the prefix of an API server.
 // The prefix is one if it has objects of at least enough of these kinds.
-func Markers(prefix string) (kinds []string, enough int) {
+func markerKinds(prefix string) (kinds []string, enough int) {
 	if prefix == openshiftPrefix { // the name is evidence as well
 		return []string{"routes", "oauth", "users", "imagestreams", "templates", "rangeallocations"}, 1
 	}
 	return []string{"namespaces", "secrets", "configmaps", "serviceaccounts", "pods", "ranges"}, 2
+}
+
+// markerDirs returns the directories of markerKinds.
+func markerDirs(prefix string) (dirs []string, enough int) {
+	kinds, enough := markerKinds(prefix)
+	for _, kind := range kinds {
+		dirs = append(dirs, prefix+"/"+kind+"/")
+	}
+	return dirs, enough
 }
 
 // ResourceDirs returns all directories in which a key can show that prefix belongs to Kubernetes.
