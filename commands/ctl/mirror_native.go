@@ -35,8 +35,8 @@ Kubernetes objects at the destination. It refuses a first copy that does not fit
 the quota of the destination (--ignore-space overrides that).
 
 Each transaction of the source is one transaction at the destination. If it has
-more than --max-txn-ops changes, or more than 1 MiB, it is split and no longer
-atomic.
+more than --max-txn-ops changes or 1 MiB, or the destination refuses its size,
+it is split and no longer atomic.
 
 If a cluster does not answer, the command reconnects and resumes. It fails after
 --give-up-after.

@@ -131,6 +131,11 @@ func Is(err, want error) bool {
 	return errors.Is(err, want) || rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(want)
 }
 
+// ExceedsLimit reports whether a request or its response has more bytes or operations than etcd or the client accepts.
+func ExceedsLimit(err error) bool {
+	return Is(err, rpctypes.ErrTooManyOps) || Is(err, rpctypes.ErrRequestTooLarge) || tooLarge(err)
+}
+
 // RefusesWrites reports whether err means that etcd refuses writes because of an alarm.
 func RefusesWrites(err error) bool {
 	return Is(err, rpctypes.ErrNoSpace) || Is(err, rpctypes.ErrCorrupt)

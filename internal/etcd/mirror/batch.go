@@ -2,11 +2,18 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// maxTxnBytes keeps a transaction below the size that servers accept.
+// maxTxnBytes keeps a transaction below the size that servers accept by default.
 const maxTxnBytes = 1 << 20
 
 // batch collects changes for a transaction.
@@ -37,12 +44,36 @@ func (b *batch) flush(ctx context.Context) error {
 	if len(b.ops) == 0 {
 		return nil
 	}
-	if err := b.send(ctx, b.ops); err != nil {
+	if err := b.sendOrHalve(ctx, b.ops); err != nil {
 		return err
 	}
 	b.done += len(b.ops)
 	b.ops, b.bytes = nil, 0
 	return nil
+}
+
+// sendOrHalve sends changes. If their transaction is refused because of its size or one lease, it sends both halves.
+func (b *batch) sendOrHalve(ctx context.Context, ops []clientv3.Op) error {
+	err := b.send(ctx, ops)
+	switch {
+	case len(ops) > 1 && (etcd.ExceedsLimit(err) || etcd.Is(err, rpctypes.ErrLeaseNotFound)):
+		if err := b.sendOrHalve(ctx, ops[:len(ops)/2]); err != nil {
+			return err
+		}
+		return b.sendOrHalve(ctx, ops[len(ops)/2:])
+	case etcd.ExceedsLimit(err):
+		return hint.With(fmt.Errorf("write %q (%s): %w", kube.ShownKey([]byte(keyOf(ops[0]))), output.Bytes(int64(sizeOf(ops[0]))), err),
+			"raise the limit that refuses this key, then run the command again: --max-request-bytes of etcdkit or of etcd, or --max-txn-ops of etcd")
+	}
+	return err
+}
+
+// keyOf returns the key of a change, which may be a guarded write.
+func keyOf(op clientv3.Op) string {
+	if _, then, _ := op.Txn(); len(then) > 0 {
+		op = then[0]
+	}
+	return string(op.KeyBytes())
 }
 
 // sizeOf returns the bytes of the keys and values in a request.

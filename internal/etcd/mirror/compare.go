@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +11,11 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -73,11 +76,41 @@ func (m *Mirror) MostLoad(ctx context.Context) (_ etcd.Load, isKnown bool) {
 
 // Measure returns what the first copy would add to the destination, and changes nothing.
 func (m *Mirror) Measure(ctx context.Context) (load etcd.Load, err error) {
-	_, err = m.differences(ctx, func(key, value []byte) error {
-		load.Add(len(key) + len(value))
-		return nil
-	}, func([]byte) {})
+	err = m.repeatIfCompacted(func() (pass, error) {
+		load = etcd.Load{}
+		return m.differences(ctx, func(key, value []byte) error {
+			load.Add(len(key) + len(value))
+			return nil
+		}, func([]byte) {})
+	})
 	return load, err
+}
+
+// pass is how far a comparison has come.
+type pass struct {
+	rev  int64 // of the source
+	keys int   // that were compared
+}
+
+// maxIdlePasses is the number of comparisons in a row that may be compacted before they get further than the earlier ones.
+const maxIdlePasses = 3
+
+// repeatIfCompacted runs a comparison again if a cluster is compacted during it. The keys that
+// were written stay, so a copy gets further each time.
+func (m *Mirror) repeatIfCompacted(compare func() (pass, error)) error {
+	for furthest, idle := 0, 0; ; {
+		p, err := compare()
+		if !errors.Is(err, rpctypes.ErrCompacted) {
+			return err
+		}
+		if idle++; p.keys > furthest {
+			furthest, idle = p.keys, 0
+		}
+		if idle == maxIdlePasses {
+			return hint.Replace(err, "compactions keep interrupting the comparison of all keys: compact less often, or mirror a smaller --prefix")
+		}
+		m.Note("a cluster was compacted during the comparison: comparing all keys again")
+	}
 }
 
 // compare makes the destination equal to the source at one revision. It writes keys that are missing
@@ -85,32 +118,36 @@ func (m *Mirror) Measure(ctx context.Context) (load etcd.Load, err error) {
 func (m *Mirror) compare(ctx context.Context) error {
 	writes := m.batch()
 	var extra [][]byte
-	rev, err := m.differences(ctx,
-		func(key, value []byte) error { return writes.add(ctx, clientv3.OpPut(string(key), string(value))) },
-		func(key []byte) { extra = append(extra, key) })
+	var last pass
+	err := m.repeatIfCompacted(func() (_ pass, err error) {
+		extra = nil
+		last, err = m.differences(ctx,
+			func(key, value []byte) error { return writes.add(ctx, clientv3.OpPut(string(key), string(value))) },
+			func(key []byte) { extra = append(extra, key) })
+		if err == nil || errors.Is(err, rpctypes.ErrCompacted) { // the next pass may change the same keys
+			err = cmp.Or(writes.flush(ctx), err)
+		}
+		return last, err
+	})
 	if err != nil {
-		return err
-	}
-	if err := writes.flush(ctx); err != nil {
 		return err
 	}
 	if err := m.dropExtra(ctx, extra); err != nil {
 		return err
 	}
-	m.Note("the destination is complete up to revision %d; wrote %s", rev, output.Count(writes.done, "key"))
-	return m.reached(rev)
+	m.Note("the destination is complete up to revision %d; wrote %s", last.rev, output.Count(writes.done, "key"))
+	return m.reached(last.rev)
 }
 
-// differences calls write for each pair that the destination lacks, and extra for each key that only the destination
-// has. It returns the revision of the source.
-func (m *Mirror) differences(ctx context.Context, write func(key, value []byte) error, extra func(key []byte)) (rev int64, _ error) {
+// differences calls write for each pair that the destination lacks, and extra for each key that only the destination has.
+func (m *Mirror) differences(ctx context.Context, write func(key, value []byte) error, extra func(key []byte)) (p pass, _ error) {
 	from := m.streamPairs(ctx, m.From, m.Prefix)
 	defer from.stop()
 	to := m.streamPairs(ctx, m.To, m.DestPrefix)
 	defer to.stop()
 	s, more := from.next()
 	d, dMore := to.next()
-	for more || dMore {
+	for ; (more || dMore) && from.err == nil && to.err == nil; p.keys++ {
 		order := -1 // a key that only the source has
 		switch {
 		case !more:
@@ -120,7 +157,7 @@ func (m *Mirror) differences(ctx context.Context, write func(key, value []byte) 
 		}
 		if order < 0 || (order == 0 && !bytes.Equal(s.Value, d.Value)) {
 			if err := write(m.rename(s.Key), s.Value); err != nil {
-				return 0, err
+				return p, err
 			}
 		}
 		if order > 0 {
@@ -133,7 +170,8 @@ func (m *Mirror) differences(ctx context.Context, write func(key, value []byte) 
 			d, dMore = to.next()
 		}
 	}
-	return from.rev, errors.Join(m.explainRead("source", from.err), m.explainRead("destination", to.err))
+	p.rev = from.rev
+	return p, errors.Join(m.explainRead("source", from.err), m.explainRead("destination", to.err))
 }
 
 // patience is how long a read waits for data; 0 means no limit.

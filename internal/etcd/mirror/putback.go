@@ -96,7 +96,8 @@ func (p *PutBack) Kubernetes(ctx context.Context, known []string) (count int, pr
 	if count == len(p.planned) {
 		return count, prefix, nil
 	}
-	isDenied, err := p.To.FindAround(ctx, p.From.Range.Prefix, &p.finder)
+	prober := kube.Prober{KV: p.To.Client, Timeout: p.To.Timeout}
+	isDenied, err := prober.AddAround(ctx, p.From.Range.Prefix, &p.finder)
 	if err != nil {
 		return 0, "", err
 	}
@@ -168,20 +169,13 @@ func (p *PutBack) Write(ctx context.Context) error {
 	return writes.flush(ctx)
 }
 
-// send applies guarded writes. If etcd refuses the transaction because of its size or one lease, it sends both halves.
+// send applies guarded writes.
 func (p *PutBack) send(ctx context.Context, ops []clientv3.Op) error {
 	sending, cancel := context.WithTimeout(ctx, p.To.Timeout)
 	resp, err := p.To.Client.Txn(sending).Then(ops...).Commit()
 	cancel()
-	leaseGone := etcd.Is(err, rpctypes.ErrLeaseNotFound)
-	tooLarge := etcd.Is(err, rpctypes.ErrTooManyOps) || etcd.Is(err, rpctypes.ErrRequestTooLarge)
 	switch {
-	case (leaseGone || tooLarge) && len(ops) > 1:
-		if err := p.send(ctx, ops[:len(ops)/2]); err != nil {
-			return err
-		}
-		return p.send(ctx, ops[len(ops)/2:])
-	case leaseGone:
+	case len(ops) == 1 && etcd.Is(err, rpctypes.ErrLeaseNotFound):
 		p.NoLease = append(p.NoLease, keyOf(ops[0]))
 		return nil
 	case err != nil:
@@ -200,10 +194,4 @@ func (p *PutBack) send(ctx context.Context, ops []clientv3.Op) error {
 		}
 	}
 	return nil
-}
-
-// keyOf returns the key of a guarded write.
-func keyOf(op clientv3.Op) string {
-	_, then, _ := op.Txn()
-	return string(then[0].KeyBytes())
 }
