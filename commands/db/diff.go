@@ -1,9 +1,12 @@
 package db
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/listing"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
+	"github.com/etcdkit/etcdkit/internal/etcd/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -18,6 +22,7 @@ import (
 const dbDiffHelp = `Lists the keys that B has and A lacks (added), that A has and B lacks (removed), and
 whose values differ (changed). Shows the sizes and the revisions of the values,
 never the values. A key that was written again with the same value counts as equal.
+The locks of etcdkit (` + etcdlock.Prefix + `) are compared only if --prefix names them.
 
 ` + sources.HelpOfTwo + `
 
@@ -85,6 +90,9 @@ func diffStream(ctx context.Context, sides [2]keyspace.Side, found *sources.Diff
 	return listing.Result[keyChange]{
 		Each: func(fn func(keyChange) error) error {
 			_, err := keyspace.Diff(ctx, sides[0], sides[1], func(before, after *keyspace.Record) error {
+				if isIgnoredLock(cmp.Or(before, after).Key, sides[0].Range.Prefix) {
+					return nil
+				}
 				change := keyChangeOf(before, after, sides[0].Range.Prefix)
 				found.Count(change.Change)
 				return fn(change)
@@ -99,6 +107,12 @@ func diffStream(ctx context.Context, sides [2]keyspace.Side, found *sources.Diff
 			return append(append([]string{c.Change, c.Key}, c.Before.cells()...), c.After.cells()...)
 		},
 	}
+}
+
+// isIgnoredLock reports whether a key is a lock of etcdkit that the user has not asked for. Each
+// state in a change log has the lock of its archiver, which is not part of the user's data.
+func isIgnoredLock(key []byte, asked string) bool {
+	return bytes.HasPrefix(key, []byte(etcdlock.Prefix)) && !strings.HasPrefix(asked, "etcdkit/")
 }
 
 func keyChangeOf(before, after *keyspace.Record, asked string) keyChange {
