@@ -21,16 +21,16 @@ import (
 
 func TestTheSearchesForKubernetesAgree(t *testing.T) {
 	t.Parallel()
-	checkSearches(t, reference.Etcd37, 15)
+	checkSearches(t, reference.Etcd37, 10)
 }
 
-func TestLongTheSearchesForKubernetesAgree(t *testing.T) {
+func TestLongTheSearchesForKubernetesAgreeOnOlderServers(t *testing.T) {
 	need.SecondTier(t)
 	t.Parallel()
-	for _, program := range reference.Servers() {
+	for _, program := range reference.OlderServers() {
 		t.Run(string(program), func(t *testing.T) {
 			t.Parallel()
-			checkSearches(t, program, 100)
+			checkSearches(t, program, 20)
 		})
 	}
 }

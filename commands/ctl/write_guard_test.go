@@ -126,7 +126,7 @@ func TestTheGuardReadsLittleOutsideOfItsKeys(t *testing.T) {
 	}
 }
 
-// valueCounter counts the bytes of the values that transactions return.
+// valueCounter counts the bytes of the values that reads return.
 type valueCounter struct {
 	clientv3.KV
 	bytes atomic.Int64
@@ -134,10 +134,12 @@ type valueCounter struct {
 
 func (c *valueCounter) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, error) {
 	resp, err := c.KV.Do(ctx, op)
+	kvs := (*pb.RangeResponse)(resp.Get()).GetKvs()
 	for _, part := range (*pb.TxnResponse)(resp.Txn()).GetResponses() {
-		for _, kv := range part.GetResponseRange().GetKvs() {
-			c.bytes.Add(int64(len(kv.Value)))
-		}
+		kvs = append(kvs, part.GetResponseRange().GetKvs()...)
+	}
+	for _, kv := range kvs {
+		c.bytes.Add(int64(len(kv.Value)))
 	}
 	return resp, err
 }

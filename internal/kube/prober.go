@@ -113,6 +113,10 @@ func (p Prober) runTogether(ctx context.Context, probes ...*probe) {
 	for _, one := range probes {
 		reads = append(reads, one.reads...)
 	}
+	if len(reads) == 1 {
+		p.runInParts(ctx, probes[0])
+		return
+	}
 	resp, err := p.do(ctx, clientv3.OpTxn(nil, reads, nil))
 	isLate := ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)
 	switch {
