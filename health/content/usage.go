@@ -93,7 +93,7 @@ func (w *walker) fill(ctx context.Context) error {
 			// A linearizable read has fixed the revision. From then on, serializable reads return the same data.
 			opts = append(opts, clientv3.WithRev(w.revision), clientv3.WithSerializable())
 		}
-		return w.client.Get(ctx, from, opts...)
+		return w.client.Get(etcd.ForPage(ctx), from, opts...)
 	})
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -110,9 +111,9 @@ func (c Config) Client() (clientv3.Config, error) {
 	if err != nil {
 		return clientv3.Config{}, err
 	}
-	cfg.Logger = log
+	cfg.Logger = log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core { return withoutRefusedPages{core} }))
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithInitialWindowSize(readAhead), grpc.WithInitialConnWindowSize(readAhead),
-		grpc.WithDefaultCallOptions(c.messageLimits()...))
+		grpc.WithDefaultCallOptions(c.messageLimits()...), grpc.WithChainUnaryInterceptor(c.limitPage))
 	if len(c.Resolve) > 0 || c.proxied() {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithContextDialer(c.dialTarget))
 	}
@@ -146,11 +147,7 @@ func (c Config) reportWait(ctx context.Context, method string, req, reply any, c
 // messageLimits limits the messages of calls that bypass the client library, which
 // limits only its own calls. Both use the same settings.
 func (c Config) messageLimits() []grpc.CallOption {
-	recv := math.MaxInt32
-	if c.MaxRecvBytes > 0 {
-		recv = c.MaxRecvBytes
-	}
-	return []grpc.CallOption{grpc.MaxCallSendMsgSize(c.sendLimit()), grpc.MaxCallRecvMsgSize(recv)}
+	return []grpc.CallOption{grpc.MaxCallSendMsgSize(c.sendLimit()), recvLimit(math.MaxInt32, c.MaxRecvBytes)}
 }
 
 func (c Config) sendLimit() int {

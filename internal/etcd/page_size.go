@@ -1,104 +1,96 @@
 package etcd
 
 import (
-	"bytes"
 	"cmp"
+	"errors"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 const (
-	// pageBytes is the target size of a page.
-	pageBytes = 4 << 20
-	// maxPageBytes bounds the memory of the client. Only a larger page is requested again with fewer keys.
-	maxPageBytes = 256 << 20
-	// pairOverhead is the size of a pair without its key and value.
-	pairOverhead = 48
+	// maxPageBytes is the largest page that the client accepts, which needs three times that to decode it. A page aims at half of it.
+	maxPageBytes = 16 << 20
+	// pairOverhead is about the size of a pair without its key and value.
+	pairOverhead = 24
 	// headPairs is how many pairs the first request returns. That is enough for a
 	// small range, and takes little memory for a large one.
 	headPairs = 16
-	// cautiousPairs is how many pairs are requested where their size may have changed.
-	cautiousPairs = 256
-	// maxPagePairs limits the number of pairs in a page.
+	// growth is the factor by which a page may be longer than the last one.
+	growth = 32
+	// maxPagePairs limits a page, because etcd builds it even if the client refuses it.
 	maxPagePairs = 10_000
-	// maxPageNames limits a page without values, because etcd before 3.7 loads them anyway.
-	maxPageNames = 2000
-	// kindDepth is the depth of the directories that have values of one kind, such as /registry/pods/.
-	kindDepth = 2
+	// largeValue is the largest value that is expected: a full Secret of 1 MiB, with its metadata.
+	largeValue = 1<<20 + 64<<10
 )
 
 // pageSize decides how many pairs the next page has, for all readers.
 //
-// etcd limits a page only by its number of keys, and tells their size only by sending them. To refuse a
-// large page would save the server nothing, so the limit must be low before the values become large.
-// It follows the latest values, and beyond cautiousPairs it grows only by a quarter of the keys that were read.
-// A long page ends with its directory, and the next directory begins cautiously.
+// etcd limits a page only by its number of keys, and tells their size only by sending them. So the limit follows the latest
+// values, and the client refuses a page that turns out too large. That page has large values somewhere. Until they are read,
+// a page is so short that etcd builds at most 2.5 times the range, even if the page has nothing but large values.
 type pageSize struct {
-	limit  int64  // 0 before the first page
-	full   int64  // what limit grows to, for values like the latest ones
-	bytes  int64  // the target, if it is not pageBytes
-	dirEnd string // of the directory that has all keys of the last page, if any
+	maxBytes int64 // the largest page that is accepted, if it is not maxPageBytes
+	grown    int64 // the limit if the values are small; 0 before the first page
+	pair     int64 // the size of the latest pairs
+	isSlow   bool  // a page has not arrived in time
+
+	read, wasted           int64 // the bytes of the accepted pages, and of the refused ones
+	heavyPairs, heavyBytes int64 // what is still to be read of a refused page
 }
 
-// next returns the limit of the page that begins at from, and its latest end, or "" for any.
-func (s *pageSize) next(from string) (limit int64, end string) {
-	if s.limit <= 2*cautiousPairs || s.dirEnd == "" {
-		return cmp.Or(s.limit, headPairs), ""
+// limits returns the limit of the next page, and the one to which the pages grow.
+func (s *pageSize) limits() (next, full int64) {
+	maxBytes := cmp.Or(s.maxBytes, maxPageBytes)
+	full = min(maxBytes/2/max(s.pair, 1), maxPagePairs)
+	if s.heavyPairs > 0 && s.heavyBytes > maxBytes/2 {
+		mayWaste := (s.read+s.heavyBytes)*3/2 - s.wasted
+		full = min(full, max(mayWaste, maxBytes)/largeValue)
 	}
-	if from >= s.dirEnd {
-		s.limit, s.dirEnd = cautiousPairs, ""
+	next = min(full, cmp.Or(s.grown, headPairs))
+	if s.heavyPairs > 0 {
+		next = min(next, s.heavyPairs)
 	}
-	return s.limit, s.dirEnd
+	return max(next, 1), max(full, 1)
 }
-
-// perWindow returns how many keys a window should hold. One for the current limit would keep the pages from growing.
-func (s *pageSize) perWindow() int64 { return max(min(2*s.full, maxPagePairs), cautiousPairs) }
 
 // learn takes the pairs of a page.
-func (s *pageSize) learn(kvs []*mvccpb.KeyValue, keysOnly bool) {
+func (s *pageSize) learn(kvs []*mvccpb.KeyValue) {
 	n := int64(len(kvs))
 	if n == 0 {
 		return
 	}
-	limit, most := cmp.Or(s.limit, headPairs), int64(maxPagePairs)
-	if keysOnly {
-		most = maxPageNames
+	all, latest := sizeOf(kvs), min(n, headPairs)
+	s.pair = max(all/n, sizeOf(kvs[n-latest:])/latest)
+	s.read, s.heavyBytes, s.heavyPairs = s.read+all, s.heavyBytes-all, s.heavyPairs-n
+	if s.isSlow {
+		s.grown += n/4 + 1
+	} else {
+		s.grown = max(s.grown, growth*n)
 	}
-	grown := max(min(limit+7*n, cautiousPairs), limit+n/4)
-	size := max(averageSize(kvs), averageSize(kvs[max(n-headPairs, 0):]))
-	s.full = min(cmp.Or(s.bytes, pageBytes)/size, most)
-	s.limit = max(min(s.full, grown), 1)
-	s.dirEnd = endOfKind(kvs[0].Key, kvs[n-1].Key)
 }
 
-func averageSize(kvs []*mvccpb.KeyValue) int64 {
-	sum := 0
-	for _, kv := range kvs {
-		sum += len(kv.Key) + len(kv.Value) + pairOverhead
-	}
-	return int64(sum / len(kvs))
-}
-
-// endOfKind returns the end of the directory that has both keys, down to kindDepth, or "" if there is none.
-func endOfKind(first, last []byte) string {
-	common, dir := first[:commonLength(first, last)], 0
-	for range kindDepth {
-		from := min(dir+1, len(common))
-		if i := bytes.IndexByte(common[from:], '/'); i >= 0 {
-			dir = from + i
+// shorten learns from the error of a page with a limit, and reports whether a shorter page can arrive.
+func (s *pageSize) shorten(limit int64, err error) bool {
+	bytes, accepted := refusedBytes(err)
+	switch {
+	case limit <= 1:
+		return false
+	case bytes > 0:
+		s.maxBytes, s.wasted, s.pair = accepted, s.wasted+bytes, bytes/limit
+		if s.heavyPairs <= 0 || bytes > s.heavyBytes {
+			s.heavyPairs, s.heavyBytes = limit, bytes
 		}
+	case errors.Is(err, errSlowPage):
+		s.isSlow, s.grown = true, max(limit/8, 1)
+	default:
+		return false
 	}
-	if dir == 0 {
-		return ""
-	}
-	return clientv3.GetPrefixRangeEnd(string(common[:dir+1]))
+	return true
 }
 
-// commonLength returns the length of the common prefix of two keys.
-func commonLength(a, b []byte) (n int) {
-	for n < min(len(a), len(b)) && a[n] == b[n] {
-		n++
+func sizeOf(kvs []*mvccpb.KeyValue) (sum int64) {
+	for _, kv := range kvs {
+		sum += int64(len(kv.Key) + len(kv.Value) + pairOverhead)
 	}
-	return n
+	return sum
 }

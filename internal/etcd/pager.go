@@ -9,6 +9,11 @@ import (
 const (
 	// fewKeys is a number of keys that etcd counts in less time than a further request takes.
 	fewKeys = 4096
+	// fewPages is a number of pages for which etcd may count all keys that are left.
+	fewPages = 16
+	// A page without values has fewNames keys, or one of namePages parts of a larger range. That is
+	// because etcd before 3.7 loads the values anyway, and no answer shows their size.
+	fewNames, namePages = 2000, 10
 	// noBound is the first key, and as an end it means all keys.
 	noBound = "\x00"
 )
@@ -22,6 +27,7 @@ type Pager struct {
 	Limit     int64  // of each page, if the caller depends on it; 0 leaves it to the Pager
 	First     int64  // the limit of the first page, if it is not the usual one
 
+	total  int64 // keys in the range; 0 until that is known
 	left   int64 // at most so many keys are still to come
 	last   int64 // keys on the last page
 	size   pageSize
@@ -30,12 +36,20 @@ type Pager struct {
 }
 
 // Next returns the next page that has keys, or an empty one at the end. get must read up to limit
-// keys of the range [from, end).
+// keys of the range [from, end). If it reads values, it should use [ForPage].
 func (p *Pager) Next(get func(from, end string, limit int64) (*clientv3.GetResponse, error)) (*clientv3.GetResponse, error) {
 	for !p.isDone {
 		from, last := cmp.Or(p.From, noBound), cmp.Or(p.End, noBound)
-		end, limit := p.bounds(from, last)
+		limit, full := p.limits()
+		end := last
+		isLong := p.left > max(fewPages*full, fewKeys)
+		if isLong && p.window != nil {
+			end = string(p.window.next([]byte(from)))
+		}
 		page, err := get(from, end, limit)
+		if p.Limit == 0 && p.size.shorten(limit, err) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -48,12 +62,15 @@ func (p *Pager) Next(get func(from, end string, limit int64) (*clientv3.GetRespo
 		if hasMore {
 			p.From = string(page.Kvs[n-1].Key) + "\x00"
 		}
-		p.size.learn(page.Kvs, p.KeysOnly)
+		p.size.learn(page.Kvs)
+		if p.total == 0 {
+			p.total, p.left = page.Count, page.Count
+		}
 		switch {
-		case p.window != nil:
-			p.window.held(page.Count, cmp.Or(p.Limit, p.size.perWindow()))
-		case hasMore:
-			p.window, p.left = newWindow([]byte(last), page.Kvs[0].Key, page.Kvs[n-1].Key), page.Count
+		case isLong && p.window != nil:
+			p.window.held(page.Count, pagesPerWindow*full)
+		case isLong && hasMore:
+			p.window = newWindow([]byte(last), page.Kvs[0].Key, page.Kvs[n-1].Key)
 		}
 		p.left, p.last = p.left-int64(n), int64(n)
 		if n > 0 || p.isDone {
@@ -63,29 +80,27 @@ func (p *Pager) Next(get func(from, end string, limit int64) (*clientv3.GetRespo
 	return &clientv3.GetResponse{}, nil
 }
 
-// bounds returns the end and the limit of the next page of [from, last).
-func (p *Pager) bounds(from, last string) (end string, limit int64) {
-	end = last
-	if p.window != nil && p.left > fewKeys {
-		end = string(p.window.next([]byte(from)))
-	}
+// limits returns the limit of the next page, and the one to which the pages grow.
+func (p *Pager) limits() (next, full int64) {
 	if p.Limit > 0 {
-		return end, p.Limit
+		return p.Limit, p.Limit
 	}
-	p.size.limit = cmp.Or(p.size.limit, p.First)
-	limit, dirEnd := p.size.next(from)
-	endsLater := end == noBound || end > dirEnd
-	if endsLater && dirEnd != "" {
-		end = dirEnd
+	p.size.grown = cmp.Or(p.size.grown, p.First)
+	next, full = p.size.limits()
+	if p.KeysOnly {
+		full = min(full, max(fewNames, p.total/namePages))
 	}
-	return end, limit
+	if p.left > 0 {
+		next = min(next, p.left)
+	}
+	return min(next, full), full
 }
 
 // IsDone reports whether the last page is known to have been read.
 func (p *Pager) IsDone() bool { return p.isDone }
 
 // Skip makes the next page begin at a later key, and makes it short.
-func (p *Pager) Skip(key string) { p.From, p.size = key, pageSize{limit: headPairs} }
+func (p *Pager) Skip(key string) { p.From, p.size = key, pageSize{grown: headPairs} }
 
 // Seek makes the next page begin at key, which may be on the last page or behind it.
 func (p *Pager) Seek(key string) {

@@ -2,7 +2,7 @@ package etcd
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -46,15 +46,16 @@ func (r *reading) pages(ctx context.Context) error {
 // fetch requests one page after the other and sends them to pages.
 func (r *reading) fetch(ctx context.Context, pages chan<- []*mvccpb.KeyValue) error {
 	r.dog.pause() // each page has its own timeout
-	pager := &Pager{
-		From: string(r.req.Key), End: string(r.req.RangeEnd), KeysOnly: r.req.KeysOnly,
-		left: r.count, size: r.size, window: newWindow(r.req.RangeEnd, r.first, r.last),
-	}
+	pager := &Pager{From: string(r.req.Key), End: string(r.req.RangeEnd), KeysOnly: r.req.KeysOnly, total: r.left, left: r.left, size: r.size}
 	for r.left > 0 {
+		pager.size.maxBytes = int64(r.maxPageBytes())
 		resp, err := pager.Next(func(from, end string, limit int64) (*clientv3.GetResponse, error) {
-			req := proto.CloneOf(r.req)
-			req.Key, req.RangeEnd, req.Limit = []byte(from), []byte(end), min(limit, r.left)
-			resp, err := r.page(ctx, req, &pager.size)
+			req, maxBytes := proto.CloneOf(r.req), int(pager.size.maxBytes)
+			req.Key, req.RangeEnd, req.Limit = []byte(from), []byte(end), limit
+			if limit == 1 { // a single pair may have any size
+				maxBytes = math.MaxInt32
+			}
+			resp, err := r.page(ctx, req, maxBytes)
 			return (*clientv3.GetResponse)(resp), err
 		})
 		if err != nil || len(resp.Kvs) == 0 {
@@ -70,41 +71,42 @@ func (r *reading) fetch(ctx context.Context, pages chan<- []*mvccpb.KeyValue) er
 	return nil
 }
 
-// page requests a page. It asks again for fewer keys only if the page cannot arrive, because it
-// exceeds maxPageBytes or the limit of the user, or is still on its way at the timeout.
-func (r *reading) page(ctx context.Context, req *pb.RangeRequest, size *pageSize) (*pb.RangeResponse, error) {
-	for {
-		resp, hasBegun, err := r.awaitPage(ctx, req)
-		isSlow := hasBegun && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded)
-		cannotArrive := isSlow || tooLarge(err)
-		if !cannotArrive || req.Limit == 1 {
-			return resp, err
-		}
-		req.Limit = max(req.Limit/8, 1)
-		size.limit = req.Limit
+// maxPageBytes returns the size of the largest page that is accepted now.
+func (r *reading) maxPageBytes() int {
+	limit := maxPageBytes
+	if r.IsAhead != nil && r.IsAhead() {
+		limit /= ReadsAtOnce
 	}
+	if r.MaxRecvBytes > 0 {
+		limit = min(limit, r.MaxRecvBytes)
+	}
+	return limit
 }
 
-// awaitPage sends a request, and repeats it until the server has caught up with the revision.
-// hasBegun is true if the server has begun its answer.
-func (r *reading) awaitPage(ctx context.Context, req *pb.RangeRequest) (resp *pb.RangeResponse, hasBegun bool, err error) {
-	ctx, dog := watch(ctx, r.Timeout)
+// errSlowPage means that a page was still on its way at the timeout.
+var errSlowPage = fmt.Errorf("%w", context.DeadlineExceeded)
+
+// page sends a request, and repeats it until the server has caught up with the revision.
+func (r *reading) page(ctx context.Context, req *pb.RangeRequest, maxBytes int) (*pb.RangeResponse, error) {
+	bounded, dog := watch(ctx, r.Timeout)
 	defer dog.stop()
-	limit := maxPageBytes
-	if req.Limit == 1 { // a single pair may have any size
-		limit = math.MaxInt32
+	opts := []grpc.CallOption{grpc.WaitForReady(true), recvLimit(maxBytes, r.MaxRecvBytes)}
+	if r.last != nil {
+		opts = append(opts, unlimited())
 	}
 	for {
 		var header metadata.MD
-		resp, err := r.kv.Range(ctx, req, grpc.WaitForReady(true), unlimited(), r.atMost(limit), grpc.Header(&header))
-		if err != nil && ctx.Err() != nil {
-			return nil, len(header) > 0, ctx.Err()
+		resp, err := r.kv.Range(bounded, req, append(opts, grpc.Header(&header))...)
+		switch {
+		case err != nil && bounded.Err() != nil && ctx.Err() == nil && len(header) > 0:
+			return nil, errSlowPage
+		case err != nil && bounded.Err() != nil:
+			return nil, bounded.Err()
+		case !r.behind(err):
+			return resp, err
 		}
-		if !r.behind(err) {
-			return resp, true, err
-		}
-		if err := sleep.For(ctx, 50*time.Millisecond); err != nil {
-			return nil, false, err
+		if err := sleep.For(bounded, 50*time.Millisecond); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -33,7 +32,14 @@ type Reader struct {
 	// StreamOnly uses RangeStream for small ranges too, and fails if the server does
 	// not support it.
 	StreamOnly bool
+	// HasRevision says that a member has reached the requested revision. A serializable read then waits for one that has not.
+	HasRevision bool
+	// IsAhead, if set, reports whether the sink still waits for other reads. Up to ReadsAtOnce such reads share the memory of one.
+	IsAhead func() bool
 }
+
+// ReadsAtOnce is the number of ranges that may be read side by side.
+const ReadsAtOnce = 16
 
 // Sink receives what a Reader reads.
 type Sink struct {
@@ -83,7 +89,6 @@ func (r *Reader) Read(ctx context.Context, req *pb.RangeRequest, sink Sink) erro
 		Reader: r, sink: sink, kv: clientv3.RetryKVClient(r.Client), dog: dog,
 		req: proto.Clone(req).(*pb.RangeRequest), // a clone is of the same type
 	}
-	run.size.bytes = min(int64(max(r.MaxRecvBytes, 0))/2, pageBytes)
 	err := run.all(ctx)
 	if err == nil {
 		return nil
@@ -99,12 +104,10 @@ type reading struct {
 	kv   pb.KVClient
 	dog  *watchdog
 
-	req   *pb.RangeRequest // what is still to be read
-	left  int64            // pairs still to come
-	first []byte           // the first key of those read last
-	last  []byte           // the last key read
-	count int64            // keys that are left in the range, whatever the limit is
-	size  pageSize
+	req  *pb.RangeRequest // what is still to be read
+	left int64            // pairs still to come
+	last []byte           // the last key read
+	size pageSize
 }
 
 func (r *reading) all(ctx context.Context) error {
@@ -143,21 +146,12 @@ func canGoOn(ctx context.Context, err error) bool {
 // head requests the first pairs. The response also contains the total count and the
 // revision, which a stream sends only at its end.
 func (r *reading) head(ctx context.Context) error {
-	req := proto.Clone(r.req).(*pb.RangeRequest) // a clone is of the same type
-	req.Limit = headPairs
-	if r.req.Limit > 0 {
-		req.Limit = min(req.Limit, r.req.Limit)
-	}
-	ask := r.kv.Range
-	if r.StreamOnly { // its failures are not logged as those of a retried call
-		req.Limit, ask = 1, r.collect
-	}
-	resp, err := ask(ctx, req, grpc.WaitForReady(true), r.atMost(math.MaxInt32))
+	resp, err := r.firstPairs(ctx)
 	if err != nil {
 		return err
 	}
 	r.dog.pat()
-	r.left, r.count = resp.Count, resp.Count
+	r.left = resp.Count
 	more := false
 	if r.req.Limit > 0 && r.left > r.req.Limit {
 		r.left, more = r.req.Limit, true
@@ -165,7 +159,7 @@ func (r *reading) head(ctx context.Context) error {
 	if err := r.sink.Head(&pb.RangeResponse{Header: resp.Header, Count: resp.Count, More: more}); err != nil {
 		return err
 	}
-	if r.req.Revision == 0 {
+	if r.req.Revision <= 0 {
 		r.req.Revision = resp.Header.Revision
 	}
 	if r.StreamOnly {
@@ -174,10 +168,31 @@ func (r *reading) head(ctx context.Context) error {
 	return r.deliver(resp.Kvs)
 }
 
+func (r *reading) firstPairs(ctx context.Context) (*pb.RangeResponse, error) {
+	req := proto.CloneOf(r.req)
+	if r.StreamOnly { // its failures are not logged as those of a retried call
+		req.Limit = 1
+		return r.collect(ctx, req, grpc.WaitForReady(true), recvLimit(math.MaxInt32, r.MaxRecvBytes))
+	}
+	if req.Limit <= 0 || req.Limit > headPairs {
+		req.Limit = headPairs
+	}
+	// A gRPC proxy answers a serializable request from its cache, with a revision that may be compacted by now.
+	// It does not cache a negative revision, which selects the newest one in etcd, but not in kine.
+	if req.Serializable && req.Revision == 0 {
+		req.Revision = -1
+		if resp, err := r.page(ctx, req, math.MaxInt32); err != nil || !isFromKine(resp) {
+			return resp, err
+		}
+		req.Revision = 0
+	}
+	return r.page(ctx, req, math.MaxInt32)
+}
+
 // deliver passes pairs to the sink and records the progress.
 func (r *reading) deliver(kvs []*mvccpb.KeyValue) error {
 	r.advance(kvs)
-	r.size.learn(kvs, r.req.KeysOnly)
+	r.size.learn(kvs)
 	r.dog.pause() // however slow the reader of our output is, the server is not to blame
 	err := r.sink.Pairs(kvs)
 	r.dog.pat()
@@ -189,10 +204,8 @@ func (r *reading) advance(kvs []*mvccpb.KeyValue) {
 	if len(kvs) == 0 {
 		return
 	}
-	r.first = kvs[0].Key
 	r.last = kvs[len(kvs)-1].Key
 	r.left -= int64(len(kvs))
-	r.count -= int64(len(kvs))
 	r.req.Key = append(append(make([]byte, 0, len(r.last)+1), r.last...), 0)
 	if r.req.Limit > 0 {
 		r.req.Limit = max(r.left, 1)
@@ -202,7 +215,7 @@ func (r *reading) advance(kvs []*mvccpb.KeyValue) {
 func (r *reading) stream(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := r.kv.RangeStream(ctx, r.req, grpc.WaitForReady(true), unlimited(), r.atMost(math.MaxInt32))
+	stream, err := r.kv.RangeStream(ctx, r.req, grpc.WaitForReady(true), unlimited(), recvLimit(math.MaxInt32, r.MaxRecvBytes))
 	if err != nil {
 		return err
 	}
@@ -229,24 +242,10 @@ func (e *sinkError) Unwrap() error { return e.error }
 // keys that were read, not keys that the user chose.
 func unlimited() grpc.CallOption { return grpc.MaxCallSendMsgSize(math.MaxInt32) }
 
-// atMost bounds a message by the smaller of limit and the user's.
-func (r *reading) atMost(limit int) grpc.CallOption {
-	if r.MaxRecvBytes > 0 {
-		limit = min(limit, r.MaxRecvBytes)
-	}
-	return grpc.MaxCallRecvMsgSize(limit)
-}
-
-// tooLarge reports whether the response was larger than this client accepts.
-func tooLarge(err error) bool {
-	s, ok := status.FromError(err)
-	return ok && s.Code() == codes.ResourceExhausted && strings.Contains(s.Message(), "larger than max")
-}
-
 // behind reports whether a serializable read hit a member that has not yet reached
 // the revision of the first response.
 func (r *reading) behind(err error) bool {
-	return r.req.Serializable && r.last != nil && errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev)
+	return r.req.Serializable && (r.last != nil || r.HasRevision) && errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev)
 }
 
 // explain converts an error of the transport into one of the client library. If the
@@ -256,7 +255,7 @@ func (r *reading) explain(ctx context.Context, err error) error {
 	switch {
 	case errors.As(err, &sink):
 		return sink.error
-	case errors.Is(context.Cause(ctx), context.DeadlineExceeded):
+	case errors.Is(context.Cause(ctx), context.DeadlineExceeded), errors.Is(err, errSlowPage):
 		return context.DeadlineExceeded
 	}
 	err = clientv3.ContextError(ctx, err)

@@ -155,7 +155,7 @@ func TestReaderEndsAtTheFirstErrorOfItsSink(t *testing.T) {
 	}
 }
 
-func TestReaderGetsEachValueOnce(t *testing.T) {
+func TestReaderGetsLargeValuesAfterSmallOnes(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{Members: 1}).Endpoints()[0]
 	client, cost := etcdtest.MeteredClient(t, endpoint)
@@ -166,11 +166,11 @@ func TestReaderGetsEachValueOnce(t *testing.T) {
 	all := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte{0}}
 	cost.Take()
 	keys, _, err := read(t.Context(), etcd.Reader{Client: client, Timeout: time.Minute}, all, nil)
-	if requests, _ := cost.Take(); err != nil || len(keys) != 220 || requests > 3 {
+	if requests, _ := cost.Take(); err != nil || len(keys) != 220 || requests > 25 {
 		t.Errorf("%d keys in %d requests, %v", len(keys), requests, err)
 	}
 
-	t.Run("unless a page exceeds the limit of the user", func(t *testing.T) {
+	t.Run("also within the limit of the user", func(t *testing.T) {
 		keys, _, err := read(t.Context(), etcd.Reader{Client: client, Timeout: time.Minute, MaxRecvBytes: 5 << 20}, all, nil)
 		if err != nil || len(keys) != 220 {
 			t.Errorf("%d keys, %v", len(keys), err)

@@ -2,9 +2,13 @@ package etcd
 
 import "bytes"
 
-// siblings is how many empty windows are tried before a wider one, even if the wider
-// one contained too many keys before.
-const siblings = 3
+const (
+	// siblings is how many empty windows are tried before a wider one, even if the wider
+	// one contained too many keys before.
+	siblings = 3
+	// pagesPerWindow is the size at which a window aims. Its last page is short.
+	pagesPerWindow = 2
+)
 
 // window bounds the next page. A page costs the server a count of all keys in
 // the range asked for, so the end of the whole range is a bad one when much is
@@ -22,6 +26,14 @@ type window struct {
 // prefix, which is narrow: widening a window is cheap, but counting too many keys is expensive.
 func newWindow(end, first, last []byte) *window {
 	return &window{end: end, depth: max(commonLength(first, last)-1, 0), step: 1}
+}
+
+// commonLength returns the length of the common prefix of two keys.
+func commonLength(a, b []byte) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
 }
 
 // next returns the end of the page that begins at from.
@@ -42,7 +54,7 @@ func (w *window) next(from []byte) []byte {
 	return end
 }
 
-// held learns from a window that held count keys, when a page takes limit.
+// held learns from a window that held count keys, when it should hold limit.
 func (w *window) held(count, limit int64) {
 	w.note(count)
 	w.empty++
