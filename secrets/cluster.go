@@ -22,6 +22,8 @@ type ClusterOptions struct {
 	Timeout        time.Duration // for each request
 	StallTimeout   time.Duration // maximum time for which a watch may send nothing
 	BytesPerSecond int64         // maximum rate of reading; 0 means no limit
+	// Compacted, if set, is called if a compaction has moved the scan from its first revision to a later one.
+	Compacted func(first, last int64)
 }
 
 // burst is the minimum number of bytes that may arrive at once under a rate
@@ -29,8 +31,7 @@ type ClusterOptions struct {
 const burst = 4 << 20
 
 // ScanCluster scans the current keys of a live cluster, and its older revisions
-// if History is one of the places. It reads only the objects that it checks, in
-// small pages.
+// if History is one of the places. It reads only the objects that it checks.
 func ScanCluster(ctx context.Context, client *clientv3.Client, opts ClusterOptions) (*Report, error) {
 	s := &clusterScan{client: client, opts: opts}
 	if opts.BytesPerSecond > 0 {
@@ -158,6 +159,9 @@ func (s *clusterScan) readLive(ctx context.Context) error {
 		}
 		return nil
 	})
+	if err == nil && revision != s.report.Revision && s.opts.Compacted != nil {
+		s.opts.Compacted(s.report.Revision, revision)
+	}
 	s.report.Revision = revision
 	return err
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/extract"
@@ -186,7 +185,7 @@ func (f *extractFlags) judge(err error) error {
 		return sources.NoObjects()
 	case errors.Is(err, extract.ErrPrefixes):
 		return cli.Usage(hint.With(err, "select one with --etcd-prefix"))
-	case inDir, f.Revision == 0 && errors.Is(err, keyspace.ErrCompacted): // the source is fine
+	case inDir: // the source is fine
 		return err
 	}
 	return sources.JudgeSource(err)

@@ -138,6 +138,9 @@ func (f *secretsFlags) scanCluster(ctx context.Context, a *app.App, opts secrets
 	defer func() { err = errors.Join(err, client.Close()) }()
 	r, err = secrets.ScanCluster(ctx, client, secrets.ClusterOptions{
 		Options: opts, Timeout: a.Global.CommandTimeout, StallTimeout: sources.WatchStall, BytesPerSecond: int64(f.rate),
+		Compacted: func(first, last int64) {
+			a.Note("the cluster was compacted while it was read, so the result belongs to revisions %d to %d", first, last)
+		},
 	})
 	if err != nil {
 		return nil, err

@@ -48,29 +48,55 @@ type Cluster struct {
 	Serializable bool
 	// Likely are the prefixes of Kubernetes that the settings of this node name.
 	Likely []string
+
+	pin *pin // see Pin
 }
 
 // Each implements [Source].
 func (c *Cluster) Each(ctx context.Context, r Range, fn func(*Record) error) (revision int64, err error) {
-	return c.each(ctx, request(r), r.Revision == 0 || r.Newer, fn)
+	q := query{req: request(r), isAhead: r.isAhead}
+	if r.Newer {
+		return c.readOn(ctx, q, fn)
+	}
+	if c.pin != nil && r.Revision == 0 {
+		q.req.Revision, q.begun = c.pin.await()
+		defer q.begun(0)
+	}
+	revision, err = c.read(ctx, q, fn)
+	return revision, c.explainCompaction(r.Revision, err)
 }
 
-// each reads the keys of req. With newer, it continues at the newest revision after a compaction.
-func (c *Cluster) each(ctx context.Context, req *pb.RangeRequest, newer bool, fn func(*Record) error) (revision int64, err error) {
+// explainCompaction replaces ErrCompacted by ErrOvertaken, unless the user has asked for the revision.
+func (c *Cluster) explainCompaction(asked int64, err error) error {
+	if errors.Is(err, ErrCompacted) && (asked == 0 || c.pin.is(asked)) {
+		return hint.With(ErrOvertaken, "the result is incomplete; run the command again, or compact less often")
+	}
+	return err
+}
+
+// query is a read of a range.
+type query struct {
+	req     *pb.RangeRequest
+	isAhead func() bool          // see [etcd.Reader]
+	begun   func(revision int64) // if set, it is called before the first key
+}
+
+// readOn is read, but continues at the newest revision after a compaction.
+func (c *Cluster) readOn(ctx context.Context, q query, fn func(*Record) error) (revision int64, err error) {
 	for tries := 1; ; tries++ {
 		var last []byte
-		revision, err = c.read(ctx, req, func(kv *mvccpb.KeyValue) error {
-			last = kv.Key
-			return fn(record(kv))
+		revision, err = c.read(ctx, q, func(rec *Record) error {
+			last = rec.Key
+			return fn(rec)
 		})
 		if last != nil {
 			tries = 1 // it made progress
-			req.Key = append(slices.Clip(last), 0)
+			q.req.Key = append(slices.Clip(last), 0)
 		}
-		if !newer || !errors.Is(err, ErrCompacted) || tries == maxRestarts {
+		if !errors.Is(err, ErrCompacted) || tries == maxRestarts {
 			return revision, err
 		}
-		req.Revision = 0
+		q.req.Revision = 0
 	}
 }
 
@@ -95,13 +121,17 @@ func record(kv *mvccpb.KeyValue) *Record {
 }
 
 // read reads a range of keys, and returns the revision at which it was read.
-func (c *Cluster) read(ctx context.Context, req *pb.RangeRequest, visit func(*mvccpb.KeyValue) error) (revision int64, err error) {
-	reader := etcd.Reader{Client: c.Client, Timeout: c.Timeout}
+func (c *Cluster) read(ctx context.Context, q query, fn func(*Record) error) (revision int64, err error) {
+	req := q.req
+	reader := etcd.Reader{Client: c.Client, Timeout: c.Timeout, HasRevision: c.pin.is(req.Revision), IsAhead: q.isAhead}
 	revision, req.Serializable = req.Revision, c.Serializable
 	err = reader.Read(ctx, req, etcd.Sink{
 		Head: func(resp *pb.RangeResponse) error {
 			if revision == 0 {
 				revision = resp.Header.GetRevision()
+			}
+			if q.begun != nil {
+				q.begun(revision)
 			}
 			return nil
 		},
@@ -109,7 +139,7 @@ func (c *Cluster) read(ctx context.Context, req *pb.RangeRequest, visit func(*mv
 			size := 0
 			for _, kv := range kvs {
 				size += len(kv.Key) + len(kv.Value)
-				if err := visit(kv); err != nil {
+				if err := fn(record(kv)); err != nil {
 					return err
 				}
 			}
@@ -137,6 +167,7 @@ func (c *Cluster) throttle(ctx context.Context, bytes int) error {
 // History implements [Source]. It reads the revisions at the last compaction, and
 // then watches every change since.
 func (c *Cluster) History(ctx context.Context, r Range, fn func(*Record) error) (compacted int64, err error) {
+	defer func(asked int64) { err = c.explainCompaction(asked, err) }(r.Revision)
 	compacted, newest, err := c.Bounds(ctx, r)
 	if err != nil {
 		return 0, err
@@ -148,7 +179,7 @@ func (c *Cluster) History(ctx context.Context, r Range, fn func(*Record) error) 
 	if compacted > 0 {
 		req := request(r)
 		req.Revision = compacted
-		if _, err := c.read(ctx, req, func(kv *mvccpb.KeyValue) error { return fn(record(kv)) }); err != nil {
+		if _, err := c.read(ctx, query{req: req}, fn); err != nil {
 			return compacted, err
 		}
 	}

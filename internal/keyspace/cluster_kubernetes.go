@@ -25,9 +25,9 @@ func (c *Cluster) GuessKubernetes(ctx context.Context) (prefixes []string, incom
 	return kube.Discover(ctx, c, c.Likely...)
 }
 
-// ReadRange is a [kube.RangeReader].
+// ReadRange is a [kube.RangeReader]. A search goes on after a compaction, because it shows no keys.
 func (c *Cluster) ReadRange(ctx context.Context, from, end string, keysOnly bool, visit func(key, value []byte)) error {
-	_, err := c.each(ctx, &pb.RangeRequest{Key: []byte(from), RangeEnd: []byte(end), KeysOnly: keysOnly}, true, func(r *Record) error {
+	_, err := c.readOn(ctx, query{req: &pb.RangeRequest{Key: []byte(from), RangeEnd: []byte(end), KeysOnly: keysOnly}}, func(r *Record) error {
 		visit(r.Key, r.Value)
 		return nil
 	})

@@ -4,14 +4,12 @@ import (
 	"context"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
-const (
-	// rangesAtOnce is the number of ranges of a live cluster that are read side by side.
-	rangesAtOnce = 16
-	// bytesAhead is how much of a range is collected before its turn.
-	bytesAhead = 1 << 20
-)
+// bytesAhead is how much of a range is collected before its turn.
+const bytesAhead = 1 << 20
 
 // IsLive reports whether a source is or wraps a live cluster. There, a read costs a round trip and
 // the bytes of its range. In a file, it costs a pass over all keys.
@@ -25,7 +23,7 @@ func IsLive(s Source) bool {
 
 // EachOf is [Source.Each] for several ranges. It calls fn with the index of the range, one call at a time, and in
 // the order of the ranges and their keys. A live cluster is asked for the next ranges meanwhile. EachOf returns the
-// revision of the last range, or the error of the first one that fails.
+// newest revision of the ranges, or the error of the first one that fails.
 func EachOf(ctx context.Context, s Source, ranges []Range, fn func(n int, rec *Record) error) (revision int64, err error) {
 	if len(ranges) > 1 && IsLive(s) {
 		return eachSideBySide(ctx, s, ranges, fn)
@@ -41,18 +39,18 @@ func EachOf(ctx context.Context, s Source, ranges []Range, fn func(n int, rec *R
 
 func eachSideBySide(ctx context.Context, s Source, ranges []Range, fn func(n int, rec *Record) error) (revision int64, err error) {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(rangesAtOnce)
+	group.SetLimit(etcd.ReadsAtOnce)
 	previous := make(chan struct{})
 	close(previous)
 	for n, r := range ranges {
 		ahead, done := &readAhead{turn: previous, visit: func(rec *Record) error { return fn(n, rec) }}, make(chan struct{})
-		previous = done
+		previous, r.isAhead = done, ahead.isAhead
 		group.Go(func() error {
 			read, err := s.Each(ctx, r, func(rec *Record) error { return ahead.add(ctx, rec) })
 			if err := ahead.flush(ctx); err != nil {
 				return err
 			}
-			revision = read // only the range whose turn it is gets here
+			revision = max(revision, read) // only the range whose turn it is gets here
 			if err == nil {
 				close(done)
 			}
@@ -71,16 +69,22 @@ type readAhead struct {
 	bytes int
 }
 
+// isAhead reports whether an earlier range is incomplete.
+func (a *readAhead) isAhead() bool {
+	select {
+	case <-a.turn:
+		return false
+	default:
+		return true
+	}
+}
+
 // add visits or holds a record. It waits for its turn if it holds too much.
 func (a *readAhead) add(ctx context.Context, rec *Record) error {
 	const overhead = 200 // bytes of a record without its key and value
 	a.held, a.bytes = append(a.held, rec), a.bytes+len(rec.Key)+len(rec.Value)+overhead
-	select {
-	case <-a.turn:
-	default:
-		if a.bytes < bytesAhead {
-			return nil
-		}
+	if a.bytes < bytesAhead && a.isAhead() {
+		return nil
 	}
 	return a.flush(ctx)
 }

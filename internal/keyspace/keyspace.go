@@ -13,6 +13,8 @@ import (
 var (
 	// ErrCompacted means that a revision is older than the last compaction.
 	ErrCompacted = errors.New("the revision has been compacted")
+	// ErrOvertaken means that a cluster has compacted the revision that was the newest one when a read began.
+	ErrOvertaken = errors.New("the cluster was compacted during the read")
 	// ErrFuture means that a revision does not exist yet.
 	ErrFuture = errors.New("the revision does not exist yet")
 )
@@ -44,14 +46,15 @@ type Range struct {
 	Exact    bool   // only the key Prefix itself
 	Revision int64  // 0 selects the newest revision
 	// Newer continues at the newest revision if Revision is compacted during the
-	// read. The keys are then not all of one revision. It is implied if Revision is 0.
+	// read. The keys are then not all of one revision. The caller must tell the user.
 	Newer    bool
 	KeysOnly bool // values are not needed; they may be missing
 	// Needed limits [Scan] of a file to the parts with these revisions, in ascending order.
 	// nil selects all. Other records may be included.
 	Needed []mvccdb.RevisionRange
 
-	only func(key []byte) bool // if set, a file may omit the other keys
+	only    func(key []byte) bool // if set, a file may omit the other keys
+	isAhead func() bool           // see [etcd.Reader]
 }
 
 // Contains reports whether a key is in the range.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/commands/shared/app"
@@ -21,6 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 )
 
@@ -41,6 +43,7 @@ func readingLines() []string {
 		"secrets scan",
 		"kube get configmaps,deployments -A",
 		"kube get widget w1 -n team-a" + prefix,
+		"kube get configmaps,secrets -n team-a" + prefix,
 		"kube get all -n team-a,team-b" + prefix,
 		"kube get pods -n missing" + prefix,
 		"kube get configmaps -n team-a -l app=missing" + prefix,
@@ -101,7 +104,85 @@ func TestEachRequestMayBeInterrupted(t *testing.T) {
 	disturbEachRequest(t, interrupt, func(got clitest.Outcome) bool { return got.Code == 130 })
 }
 
-// A disturbance replaces the answer to a request. cancel ends the context of the command.
+// A command during which the keys change and are compacted shows one of the two states, or it names the compaction.
+func TestEachRequestMayFollowACompaction(t *testing.T) {
+	t.Parallel()
+	for _, line := range readingLines() {
+		if !regexp.MustCompile(`^(get|del|db|kube|secrets) `).MatchString(line) { // the others show no keys
+			continue
+		}
+		t.Run(strings.ReplaceAll(line, "/", "_"), func(t *testing.T) {
+			t.Parallel()
+			endpoint, _ := startForReading(t)
+			line, state := strings.ReplaceAll(line, "$DB", clitest.MixedKeyspace), newTwoStates(t, endpoint)
+			r := &disturbedRuns{inOrder: true, disturb: func(context.Context, context.CancelCauseFunc) error { return state.set(1) }}
+			s := &clitest.Session{T: t, Endpoint: faultproxy.StartGRPC(t, endpoint, faultproxy.GRPCHooks{Before: r.before})}
+			runIn := func(first int, victim request) (clitest.Outcome, []request) {
+				if err := state.set(first); err != nil {
+					t.Fatal(err)
+				}
+				return r.run(s, line, victim)
+			}
+			before, requests := runIn(0, request{})
+			after, _ := runIn(1, request{})
+			mayGoOn := regexp.MustCompile(`^(db du|kube du|secrets scan)`).MatchString(line)
+			for _, victim := range requests {
+				got, _ := runIn(0, victim)
+				admits := strings.Contains(got.Err, "compacted") && (mayGoOn || got.Code == 1 || got.Code == 4)
+				if !isAlike(got, before) && !isAlike(got, after) && !admits {
+					t.Errorf("request %d: exit code %d\n%s%s\nbefore %d\n%s\nafter %d\n%s", victim.number, got.Code, got.Out, got.Err, before.Code, before.Out, after.Code, after.Out)
+				}
+			}
+		})
+	}
+}
+
+// twoStates switches between two sets of objects, which are at both ends of their ranges.
+type twoStates struct {
+	t      *testing.T
+	client *clientv3.Client
+}
+
+// newTwoStates adds so many objects that each range needs several requests.
+func newTwoStates(t *testing.T, endpoint string) twoStates {
+	s := twoStates{t, etcdtest.Client(t, endpoint)}
+	for i := range 20 {
+		if _, err := s.client.Txn(t.Context()).Then(objectsNamed(fmt.Sprint("filler-", i), true)...).Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return s
+}
+
+// set switches to state 0 or 1, and compacts the cluster.
+func (s twoStates) set(state int) error {
+	ops := slices.Concat(objectsNamed("a-first", state == 0), objectsNamed("z-first", state == 0), objectsNamed("a-second", state == 1), objectsNamed("z-second", state == 1))
+	resp, err := s.client.Txn(s.t.Context()).Then(ops...).Commit()
+	if err == nil {
+		_, err = s.client.Compact(s.t.Context(), resp.Header.Revision)
+	}
+	return err
+}
+
+// objectsNamed writes or deletes an object of several resources.
+func objectsNamed(name string, exist bool) (ops []clientv3.Op) {
+	for kind, version := range map[string]string{"ConfigMap": "v1", "Deployment": "apps/v1", "Pod": "v1", "Secret": "v1"} {
+		key := fmt.Sprintf("/registry/%ss/team-a/%s", strings.ToLower(kind), name)
+		op := clientv3.OpDelete(key)
+		if exist {
+			op = clientv3.OpPut(key, fmt.Sprintf(`{"apiVersion":%q,"kind":%q,"metadata":{"name":%q,"namespace":"team-a"}}`, version, kind, name))
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+// isAlike reports whether two runs have given the same answer.
+func isAlike(a, b clitest.Outcome) bool {
+	return a.Code == b.Code && withoutFigures(a.Out) == withoutFigures(b.Out)
+}
+
+// A disturbance precedes a request, and its error replaces the answer. cancel ends the context of the command.
 type disturbance func(request context.Context, cancel context.CancelCauseFunc) error
 
 // disturbEachRequest runs each of readingLines once for each of its requests. admits reports whether a command
@@ -121,9 +202,8 @@ func disturbEachRequest(t *testing.T, disturb disturbance, admits func(clitest.O
 			}
 			for _, victim := range requests {
 				got, _ := r.run(s, line, victim)
-				isUsual := got.Code == usual.Code && withoutFigures(got.Out) == withoutFigures(usual.Out)
 				isSilentByDesign := strings.HasPrefix(line, "__complete") && got.Code == 0
-				if !isUsual && !isSilentByDesign && !admits(got) {
+				if !isAlike(got, usual) && !isSilentByDesign && !admits(got) {
 					t.Errorf("%s %q, number %d: exit code %d\n%s%s\nusually %d\n%s", victim.Method, victim.Body, victim.number, got.Code, got.Out, got.Err, usual.Code, usual.Out)
 				}
 			}
@@ -174,6 +254,7 @@ type request struct {
 // disturbedRuns runs command lines, one at a time, and disturbs one request of each.
 type disturbedRuns struct {
 	disturb disturbance
+	inOrder bool // a request has only a number, because its revision differs in each run
 
 	mu     sync.Mutex
 	victim request
@@ -182,6 +263,9 @@ type disturbedRuns struct {
 }
 
 func (r *disturbedRuns) before(ctx context.Context, call faultproxy.Call) error {
+	if r.inOrder {
+		call = faultproxy.Call{}
+	}
 	r.mu.Lock()
 	this := request{call, 1}
 	for r.seen[this] {
@@ -212,6 +296,6 @@ func (r *disturbedRuns) run(s *clitest.Session, line string, victim request) (cl
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return got, slices.DeleteFunc(slices.Collect(maps.Keys(r.seen)), func(this request) bool {
-		return this.number > 1 && r.seen[request{this.Call, this.number + 1}]
+		return !r.inOrder && this.number > 1 && r.seen[request{this.Call, this.number + 1}]
 	})
 }

@@ -101,6 +101,9 @@ func (f *KubeFlags) ObjectsOf(ctx context.Context, a *app.App, source *Source) (
 	if err != nil {
 		return nil, err
 	}
+	if keys.Live != nil {
+		keys.Live.Pin()
+	}
 	s := &Objects{Keyspace: keys, Reader: &objects.Reader{Keys: keys.Source, Revision: f.Revision}}
 	defer func() {
 		if err != nil {
