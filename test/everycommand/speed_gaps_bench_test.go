@@ -24,6 +24,16 @@ const (
 	pageBytes      = 1 << 20 // of a range, which may take a round trip
 )
 
+// The goals of a read in pages.
+const (
+	pagesTimeGoal    = 1.25      // times upstream's time, near and far
+	pagesGoal        = 25        // requests for 100,000 small keys
+	limitedPagesGoal = 5         // requests for a read with a limit
+	pagesMemoryGoal  = 128 << 10 // KiB
+	alikeBytesGoal   = 1.1       // times the bytes of the range
+	mixedBytesGoal   = 2.5       // the same for large values after small ones
+)
+
 // Smaller figures count as these, so that two cheap runs are equal.
 const (
 	noise           = 20 * time.Millisecond
@@ -95,7 +105,7 @@ func (r *result) gaps() (all []gap) {
 	case r.givesUp > 0:
 		return append(all, gap{float64(large.wall) / float64(r.givesUp) / retryGoal, "retries"})
 	}
-	all = slices.Concat(all, []gap{{growth / growthGoal, "growth"}}, r.workGaps(), r.upstreamGaps())
+	all = slices.Concat(all, []gap{{growth / growthGoal, "growth"}}, r.workGaps(), r.pageGaps(), r.upstreamGaps())
 	slices.SortStableFunc(all, func(a, b gap) int { return cmp.Compare(b.times, a.times) })
 	return all
 }
@@ -109,12 +119,42 @@ func (r *result) workGaps() (all []gap) {
 		all = append(all, gap{ratio(requests(large), requests(usual), 1), "requests"})
 	}
 	if isKnown := r.fewKeys || r.rangeBytes > 0; isKnown && large.near.etcdSent > sentNoise {
-		all = append(all, gap{ratio(large.near.etcdSent, r.rangeBytes, sentNoise) / bytesGoal, "bytes"})
+		all = append(all, gap{ratio(large.near.etcdSent, r.rangeBytes, sentNoise) / r.bytesGoal(), "bytes"})
 	}
 	if added := large.near.requests() - usual.near.requests(); added > 0 && large.far.wall > 0 {
 		inTurn := min(large.roundTrips()-usual.roundTrips(), added) // a stream also waits, for its window
 		pages := large.near.laterPages + r.rangeBytes/pageBytes
 		all = append(all, gap{float64(inTurn) / float64(spareTrips+pages+added/sideBySide), "in turn"})
+	}
+	return all
+}
+
+// isInPages reports whether a row reads a whole range from an etcd without streams.
+func (r *result) isInPages() bool { return r.shape != r.shape.base() && r.rangeBytes > 0 && !r.fewKeys }
+
+func (r *result) bytesGoal() float64 {
+	switch {
+	case !r.isInPages():
+		return bytesGoal
+	case r.shape.base() == smallLargeShape, r.shape.base() == tinyLargeShape:
+		return mixedBytesGoal
+	}
+	return alikeBytesGoal
+}
+
+// pageGaps compares a read in pages with its other goals. Those for time and requests are for small keys.
+func (r *result) pageGaps() (all []gap) {
+	ours := r.trials[1]
+	hasSmallKeys := r.shape == tenantsShape+onOldEtcd || r.shape == longNamesShape+onOldEtcd
+	switch {
+	case hasSmallKeys && r.fewKeys:
+		return []gap{{float64(ours.near.etcdRequests) / limitedPagesGoal, "pages"}}
+	case hasSmallKeys:
+		slowest := max(ratio(ours.near.wall, r.theirs.near.wall, noise), ratio(ours.far.wall, r.theirs.far.wall, noise))
+		all = []gap{{float64(ours.near.etcdRequests) / pagesGoal, "pages"}, {slowest / pagesTimeGoal, "time"}}
+	}
+	if r.isInPages() {
+		all = append(all, gap{float64(ours.near.peakKiB) / pagesMemoryGoal, "memory"})
 	}
 	return all
 }
@@ -135,8 +175,7 @@ func (r *result) upstreamGaps() (all []gap) {
 	if a, b := ours.near.etcdAllocated, theirs.near.etcdAllocated; a > allocationNoise && theirs.near.requests() > 0 {
 		all = append(all, gap{ratio(a, b, allocationNoise) / allocationGoal, "allocation"})
 	}
-	inPages := r.shape != r.shape.base() && r.rangeBytes > 0 && !r.fewKeys
-	if theirs.far.wall > 0 && !inPages {
+	if theirs.far.wall > 0 && !r.isInPages() {
 		all = append(all, gap{float64(ours.far.wall) / float64(theirs.far.wall+spareTrips*roundTrip), "far"})
 	}
 	return all

@@ -45,14 +45,14 @@ func (b *build) print(w io.Writer, other *build) {
 		fmt.Fprintf(table, "%s\t%s\n", gap, strings.Join(cells, "\t"))
 	}
 	line("GAP", strings.ToUpper(other.name), "SHAPE", "CPU", "WALL", "FAR", "MiB", "ETCD CPU", "ETCD REQUESTS", "SENT KiB", "RANGE KiB", "ALLOCATED MiB",
-		"STORE REQUESTS", "UPSTREAM CPU, FAR, MiB", "COMMAND")
+		"STORE REQUESTS", "UPSTREAM CPU, WALL, FAR, MiB", "COMMAND")
 	for _, r := range slices.SortedStableFunc(slices.Values(b.results), func(x, y *result) int { return cmp.Compare(y.gaps()[0].times, x.gaps()[0].times) }) {
 		rangeKiB, theirs := "-", "-"
 		if r.rangeBytes > 0 {
 			rangeKiB = strconv.FormatInt(r.rangeBytes>>10, 10)
 		}
 		if t := r.theirs; t != nil {
-			theirs = fmt.Sprintf("%d, %d, %d", t.near.cpu.Milliseconds(), t.far.wall.Milliseconds(), t.near.peakKiB>>10)
+			theirs = fmt.Sprintf("%d, %d, %d, %d", t.near.cpu.Milliseconds(), t.near.wall.Milliseconds(), t.far.wall.Milliseconds(), t.near.peakKiB>>10)
 		}
 		line(r.gaps()[0].String(), other.results[slices.Index(b.results, r)].gaps()[0].String(), string(r.shape),
 			r.each(func(t *trial) int64 { return t.near.cpu.Milliseconds() }),

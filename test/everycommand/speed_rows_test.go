@@ -32,6 +32,9 @@ const (
 	usersShape       shape = "users"
 	segmentsShape    shape = "segments"
 	directoriesShape shape = "directories"
+	tenantsShape     shape = "tenants"
+	longNamesShape   shape = "long-names"
+	tinyLargeShape   shape = "tiny-large"
 	flatShape        shape = "flat"
 	revisionsShape   shape = "revisions"
 	leasesShape      shape = "leases"
@@ -132,6 +135,12 @@ func listedRows() map[shape][]row {
 		{line: "__complete get /app/users/1", prints: "/app/users/1", fewKeys: true},
 		putBack,
 	}
+	// These reads have goals for their pages.
+	pages := []row{
+		{line: "get --prefix /", upstream: ctl, reads: all},
+		{line: "get --prefix / --keys-only", upstream: ctl, reads: names},
+		{line: "get --prefix / --limit 500", upstream: ctl, reads: all, fewKeys: true},
+	}
 	mixed := []row{
 		{line: "get --prefix /", upstream: ctl, reads: all},
 		{line: "db du", reads: all},
@@ -178,6 +187,12 @@ func listedRows() map[shape][]row {
 		},
 		smallLargeShape: mixed,
 		largeSmallShape: mixed,
+		tenantsShape:    pages,
+		longNamesShape:  pages,
+		tinyLargeShape: {
+			{line: "get --prefix /", upstream: ctl, reads: all},
+			{line: "secrets scan", codes: []int{3}, reads: all},
+		},
 		crdsShape: {
 			{line: "kube get widgets7 first -n shop", fewKeys: true},
 			{line: "kube get widgets7.group7.example.com -A", fewKeys: true},

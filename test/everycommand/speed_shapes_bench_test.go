@@ -46,6 +46,9 @@ func generators() map[shape]generator {
 		segmentsShape:    {40, "segments of a change log in S3", (*input).fillSegments},
 		kubernetesShape:  {3000, "objects, of which a third are pods", (*input).fillKubernetes},
 		directoriesShape: {1000, "users with two directories each", (*input).fillDirectories},
+		tenantsShape:     {10, "directories of 1,000 small keys", func(in *input, n int) { in.fillTenants("", n) }},
+		longNamesShape:   {10, "directories of 1,000 small keys with a long common beginning", func(in *input, n int) { in.fillTenants(longPath, n) }},
+		tinyLargeShape:   {40, "Secrets of 300 KB, after 50 times as many tiny ones", (*input).fillTinyLarge},
 		flatShape:        {20_000, "small keys in one directory", (*input).fillFlat},
 		revisionsShape:   {2000, "revisions of one Lease", (*input).fillRevisions},
 		leasesShape:      {1000, "leases, each with a key", (*input).fillLeases},
@@ -201,6 +204,27 @@ func (in *input) fillUsers(n int) {
 func (in *input) fillDirectories(n int) {
 	in.serve(in.besideKubernetes(2*n, func(i int) (string, []byte) {
 		return fmt.Sprintf("/app/users/%d/%s", i/2, []string{"profile", "sessions/1"}[i%2]), []byte("x")
+	}))
+}
+
+const longPath = "services/checkout-frontend/production/europe-west/instances/"
+
+func (in *input) fillTenants(dir string, n int) {
+	value := bytes.Repeat([]byte("x"), 100)
+	in.serve(gendb.Options{Keys: 1000 * n, Object: func(i int) (string, []byte) {
+		return fmt.Sprintf("/app/tenant-%02d/%s%04d", i/1000, dir, i%1000), value
+	}})
+}
+
+// fillTinyLarge writes the worst order of sizes: one page can have all large values.
+func (in *input) fillTinyLarge(n int) {
+	in.serve(in.besideKubernetes(51*n, func(i int) (string, []byte) {
+		data := "eHh4"
+		if i >= 50*n {
+			data = strings.Repeat(data, 300_000/len(data))
+		}
+		return fmt.Sprintf("%s/secrets/shop/s%06d", sample.Prefix, i), fmt.Appendf(nil,
+			`{"apiVersion":"v1","kind":"Secret","metadata":{"name":"s%06d","namespace":"shop"},"data":{"d":%q}}`, i, data)
 	}))
 }
 
