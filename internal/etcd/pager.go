@@ -11,9 +11,9 @@ const (
 	fewKeys = 4096
 	// fewPages is a number of pages for which etcd may count all keys that are left.
 	fewPages = 16
-	// A page without values has fewNames keys, or one of namePages parts of a larger range. That is
-	// because etcd before 3.7 loads the values anyway, and no answer shows their size.
-	fewNames, namePages = 2000, 10
+	// A page has at most longPage keys, or one of rangeParts parts of a larger range. That bounds what etcd loads
+	// for large values that the client cannot foresee, also for a page of names before 3.7.
+	longPage, rangeParts = 1000, 10
 	// noBound is the first key, and as an end it means all keys.
 	noBound = "\x00"
 )
@@ -87,9 +87,7 @@ func (p *Pager) limits() (next, full int64) {
 	}
 	p.size.grown = cmp.Or(p.size.grown, p.First)
 	next, full = p.size.limits()
-	if p.KeysOnly {
-		full = min(full, max(fewNames, p.total/namePages))
-	}
+	full = min(full, max(longPage, p.total/rangeParts))
 	if p.left > 0 {
 		next = min(next, p.left)
 	}
