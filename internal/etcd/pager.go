@@ -25,7 +25,6 @@ type Pager struct {
 	From, End string // of what is left; empty for no bound
 	KeysOnly  bool   // the requests ask for no values
 	Limit     int64  // of each page, if the caller depends on it; 0 leaves it to the Pager
-	First     int64  // the limit of the first page, if it is not the usual one
 
 	total  int64 // keys in the range; 0 until that is known
 	left   int64 // at most so many keys are still to come
@@ -85,7 +84,6 @@ func (p *Pager) limits() (next, full int64) {
 	if p.Limit > 0 {
 		return p.Limit, p.Limit
 	}
-	p.size.grown = cmp.Or(p.size.grown, p.First)
 	next, full = p.size.limits()
 	full = min(full, max(longPage, p.total/rangeParts))
 	if p.left > 0 {
@@ -93,12 +91,6 @@ func (p *Pager) limits() (next, full int64) {
 	}
 	return min(next, full), full
 }
-
-// IsDone reports whether the last page is known to have been read.
-func (p *Pager) IsDone() bool { return p.isDone }
-
-// Skip makes the next page begin at a later key, and makes it short.
-func (p *Pager) Skip(key string) { p.From, p.size = key, pageSize{grown: headPairs} }
 
 // Seek makes the next page begin at key, which may be on the last page or behind it.
 func (p *Pager) Seek(key string) {
