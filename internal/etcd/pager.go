@@ -13,7 +13,7 @@ const (
 	fewPages = 16
 	// A page has at most longPage keys, or one of rangeParts parts of a larger range. That bounds what etcd loads
 	// for large values that the client cannot foresee, also for a page of names before 3.7.
-	longPage, rangeParts = 1000, 10
+	longPage, rangeParts = 1000, 8
 	// noBound is the first key, and as an end it means all keys.
 	noBound = "\x00"
 )

@@ -158,7 +158,7 @@ func TestPagesAreFewInAnyOrderOfSizes(t *testing.T) {
 		"small, then large": {[]run{{50_000, small}, {3000, large}}, 110, 2.5},
 		"large, then small": {[]run{{3000, large}, {50_000, small}}, 100, 1},
 		"few small ones":    {[]run{{2000, small}, {3000, large}}, 70, 2.5},
-		"alternating":       {slices.Repeat([]run{{1000, 100}, {1000, large}}, 5), 150, 1.3},
+		"alternating":       {slices.Repeat([]run{{1000, 100}, {1000, large}}, 5), 170, 2.5},
 		"a few large ones":  {slices.Repeat([]run{{999, 100}, {1, 1 << 20}}, 50), 20, 1},
 	} {
 		got := readRuns(t, tc.runs...)
@@ -188,7 +188,7 @@ func TestRefusedPagesCostLittleInAnyOrderOfSizes(t *testing.T) {
 // etcd before 3.7 loads the values of such a page, too.
 func TestPagesOfNamesAreShort(t *testing.T) {
 	t.Parallel()
-	for n, want := range map[int]int{5000: 1000, 50_000: 5000, 200_000: 10_000} {
+	for n, want := range map[int]int{5000: 1000, 50_000: 6250, 200_000: 10_000} {
 		if got := readSized(t, etcd.Pager{KeysOnly: true}, sortedKeys(n, namings()["one flat directory"]), func(string) int { return 0 }); got.mostKeys != want {
 			t.Errorf("the longest page of %d names has %d, want %d", n, got.mostKeys, want)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -49,7 +50,7 @@ type Cluster struct {
 	// Likely are the prefixes of Kubernetes that the settings of this node name.
 	Likely []string
 
-	pin *pin // see Pin
+	pin *atomic.Int64 // see Pin
 }
 
 // Each implements [Source].
@@ -59,16 +60,19 @@ func (c *Cluster) Each(ctx context.Context, r Range, fn func(*Record) error) (re
 		return c.readOn(ctx, q, fn)
 	}
 	if c.pin != nil && r.Revision == 0 {
-		q.req.Revision, q.begun = c.pin.await()
-		defer q.begun(0)
+		q.req.Revision, q.begun = c.pinned(), c.offer
 	}
 	revision, err = c.read(ctx, q, fn)
+	if errors.Is(err, errNotPinned) {
+		q.req.Revision = c.pinned()
+		revision, err = c.read(ctx, q, fn)
+	}
 	return revision, c.explainCompaction(r.Revision, err)
 }
 
 // explainCompaction replaces ErrCompacted by ErrOvertaken, unless the user has asked for the revision.
 func (c *Cluster) explainCompaction(asked int64, err error) error {
-	if errors.Is(err, ErrCompacted) && (asked == 0 || c.pin.is(asked)) {
+	if errors.Is(err, ErrCompacted) && (asked == 0 || c.isPinned(asked)) {
 		return hint.With(ErrOvertaken, "the result is incomplete; run the command again, or compact less often")
 	}
 	return err
@@ -77,8 +81,8 @@ func (c *Cluster) explainCompaction(asked int64, err error) error {
 // query is a read of a range.
 type query struct {
 	req     *pb.RangeRequest
-	isAhead func() bool          // see [etcd.Reader]
-	begun   func(revision int64) // if set, it is called before the first key
+	isAhead func() bool                // see [etcd.Reader]
+	begun   func(revision int64) error // if set, it is called before the first key
 }
 
 // readOn is read, but continues at the newest revision after a compaction.
@@ -123,7 +127,7 @@ func record(kv *mvccpb.KeyValue) *Record {
 // read reads a range of keys, and returns the revision at which it was read.
 func (c *Cluster) read(ctx context.Context, q query, fn func(*Record) error) (revision int64, err error) {
 	req := q.req
-	reader := etcd.Reader{Client: c.Client, Timeout: c.Timeout, HasRevision: c.pin.is(req.Revision), IsAhead: q.isAhead}
+	reader := etcd.Reader{Client: c.Client, Timeout: c.Timeout, HasRevision: c.isPinned(req.Revision), IsAhead: q.isAhead}
 	revision, req.Serializable = req.Revision, c.Serializable
 	err = reader.Read(ctx, req, etcd.Sink{
 		Head: func(resp *pb.RangeResponse) error {
@@ -131,7 +135,7 @@ func (c *Cluster) read(ctx context.Context, q query, fn func(*Record) error) (re
 				revision = resp.Header.GetRevision()
 			}
 			if q.begun != nil {
-				q.begun(revision)
+				return q.begun(revision)
 			}
 			return nil
 		},

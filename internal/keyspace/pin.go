@@ -1,38 +1,31 @@
 package keyspace
 
 import (
-	"sync"
+	"errors"
 	"sync/atomic"
 )
 
-// Pin makes the calls of Each that ask for the newest revision show the same one: that of the first call.
-// It costs no request. It is for a command that combines several reads into one answer.
-func (c *Cluster) Pin() { c.pin = new(pin) }
+// Pin makes the calls of Each that ask for the newest revision show the same one: that of the first answer.
+// It is for a command that combines several reads into one result.
+func (c *Cluster) Pin() { c.pin = new(atomic.Int64) }
 
-// pin is the revision of the first read.
-type pin struct {
-	revision atomic.Int64 // 0 until it is known
-	turn     sync.Mutex   // is locked by a read until it knows its revision
+// errNotPinned ends a read before its first key, because another read has meanwhile pinned another revision.
+var errNotPinned = errors.New("the read is not at the pinned revision")
+
+// pinned returns the pinned revision, or 0 if there is none yet.
+func (c *Cluster) pinned() int64 {
+	if c.pin == nil {
+		return 0
+	}
+	return c.pin.Load()
 }
 
-// await returns the revision, or 0 if the caller's read chooses it. Other reads wait until the caller has passed its
-// revision to choose, or 0 if it has failed. Only the first call of choose counts.
-func (p *pin) await() (revision int64, choose func(revision int64)) {
-	p.turn.Lock()
-	if revision := p.revision.Load(); revision != 0 {
-		p.turn.Unlock()
-		return revision, func(int64) {}
-	}
-	var once sync.Once
-	return 0, func(revision int64) {
-		once.Do(func() {
-			p.revision.Store(revision)
-			p.turn.Unlock()
-		})
-	}
-}
+func (c *Cluster) isPinned(revision int64) bool { return revision != 0 && revision == c.pinned() }
 
-// is reports whether a revision is the pinned one. p can be nil.
-func (p *pin) is(revision int64) bool {
-	return p != nil && revision != 0 && revision == p.revision.Load()
+// offer pins a revision, unless another one is pinned.
+func (c *Cluster) offer(revision int64) error {
+	if c.pin.CompareAndSwap(0, revision) || c.isPinned(revision) {
+		return nil
+	}
+	return errNotPinned
 }
