@@ -164,7 +164,7 @@ type nameSearch struct {
 func (s *nameSearch) add(key string) bool {
 	s.last = key
 	maps.DeleteFunc(s.kinds, func(dir string, _ []string) bool { return !hasDir([]byte(key), dir) })
-	for _, dir := range PossiblePrefixes(key) {
+	for _, dir := range possiblePrefixes(key) {
 		kinds, enough := markerKinds(dir)
 		kind, _, isDir := strings.Cut(key[len(dir)+1:], "/")
 		if s.prefix != "" || !isDir || !slices.Contains(kinds, kind) || slices.Contains(s.kinds[dir], kind) {
@@ -180,7 +180,7 @@ func (s *nameSearch) add(key string) bool {
 // guardedDirs returns the possible prefixes of a key. A control plane at "/" shares
 // that directory with all other programs, so only its objects belong to it.
 func guardedDirs(key string) []string {
-	dirs := PossiblePrefixes(key)
+	dirs := possiblePrefixes(key)
 	if len(dirs) > 0 && (!mayBeObject("", key) || IsBelowUsualPrefix(key)) {
 		return dirs[1:]
 	}

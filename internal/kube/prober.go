@@ -32,8 +32,8 @@ type Prober struct {
 // key of each resource. It needs one request for each directory. isDenied means that the user may not read one.
 func (p Prober) AddAround(ctx context.Context, key string, finder *Finder) (isDenied bool, err error) {
 	const moreSecrets = 100 // other programs have secrets too, and may have written the first ones
-	for _, dir := range PossiblePrefixes(key) {
-		found, err := p.read(ctx, dir, p.firstOf(ResourceDirs(dir), clientv3.WithLimit(1)))
+	for _, dir := range possiblePrefixes(key) {
+		found, err := p.read(ctx, dir, p.firstOf(resourceDirs(dir), clientv3.WithLimit(1)))
 		finder.addAll(found)
 		if hasKeyIn(found, dir+secretsDir) && !slices.Contains(finder.Prefixes(), dir) {
 			found, err = p.read(ctx, dir, p.firstOf([]string{dir + secretsDir}, clientv3.WithLimit(moreSecrets)))
@@ -53,7 +53,7 @@ func (p Prober) HasObjects(ctx context.Context, prefix string) (bool, error) {
 	const few = 8 // keys to read for each resource, in case the first ones are not objects
 	markers, enough := markerDirs(prefix)
 	isObject := func(kv *mvccpb.KeyValue) bool { return enough == 1 || IsBuiltInObject(prefix, kv.Key) }
-	for _, dirs := range [][]string{{prefix + secretsDir}, markers, ResourceDirs(prefix)} { // the cheapest first
+	for _, dirs := range [][]string{{prefix + secretsDir}, markers, resourceDirs(prefix)} { // the cheapest first
 		found, err := p.read(ctx, prefix, p.firstOf(dirs, clientv3.WithLimit(few), clientv3.WithKeysOnly()))
 		if err != nil || slices.ContainsFunc(found, isObject) {
 			return unlessDenied(err) == nil, unlessDenied(err)

@@ -37,8 +37,8 @@ func markerDirs(prefix string) (dirs []string, enough int) {
 	return dirs, enough
 }
 
-// ResourceDirs returns all directories in which a key can show that prefix belongs to Kubernetes.
-func ResourceDirs(prefix string) (dirs []string) {
+// resourceDirs returns all directories in which a key can show that prefix belongs to Kubernetes.
+func resourceDirs(prefix string) (dirs []string) {
 	for _, r := range BuiltIns() {
 		dirs = append(dirs, prefix+"/"+r.Path+"/")
 	}
@@ -49,8 +49,8 @@ func ResourceDirs(prefix string) (dirs []string) {
 	return slices.Compact(dirs)
 }
 
-// PossiblePrefixes returns the directories around a key that can be prefixes of Kubernetes, the outermost first.
-func PossiblePrefixes(key string) (dirs []string) {
+// possiblePrefixes returns the directories around a key that can be prefixes of Kubernetes, the outermost first.
+func possiblePrefixes(key string) (dirs []string) {
 	for i := 0; i < len(key) && key[0] == '/' && len(dirs) <= maxParts; i++ {
 		if key[i] == '/' {
 			dirs = append(dirs, key[:i])

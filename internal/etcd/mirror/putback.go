@@ -96,8 +96,7 @@ func (p *PutBack) Kubernetes(ctx context.Context, known []string) (count int, pr
 	if count == len(p.planned) {
 		return count, prefix, nil
 	}
-	prober := kube.Prober{KV: p.To.Client, Timeout: p.To.Timeout}
-	isDenied, err := prober.AddAround(ctx, p.From.Range.Prefix, &p.finder)
+	isDenied, err := p.To.Prober().AddAround(ctx, p.From.Range.Prefix, &p.finder)
 	if err != nil {
 		return 0, "", err
 	}

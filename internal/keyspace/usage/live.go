@@ -25,7 +25,7 @@ func MeasureLive(ctx context.Context, keys *keyspace.Cluster, opts Options) (*Us
 	}
 	// The read assumes the usual prefixes of Kubernetes, and checks that on its way.
 	var around kube.Finder
-	if _, err := keys.FindAround(ctx, opts.Prefix, &around); err != nil {
+	if _, err := keys.Prober().AddAround(ctx, opts.Prefix, &around); err != nil {
 		return nil, err
 	}
 	l := newLiveCounter(keys, opts, slices.Concat(keys.Likely, kube.UsualPrefixes(), around.Prefixes()))
