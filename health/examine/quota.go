@@ -92,7 +92,7 @@ func (u *quotaUse) readLiveKeys(ctx context.Context, client ask.Client) error {
 	get := func(from string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 		return client.Get(ctx, from, append(opts, clientv3.WithSerializable())...)
 	}
-	pager := etcd.Pager{KeysOnly: true, Limit: keysPerPage}
+	pager := etcd.Pager{Limit: keysPerPage}
 	for !u.isMostlyLive() {
 		if u.liveBytes > mostBytes {
 			return fmt.Errorf("there are more than %s of live keys", output.Bytes(mostBytes))

@@ -23,7 +23,6 @@ const (
 // response or skip keys. The zero value reads all keys.
 type Pager struct {
 	From, End string // of what is left; empty for no bound
-	KeysOnly  bool   // the requests ask for no values
 	Limit     int64  // of each page, if the caller depends on it; 0 leaves it to the Pager
 
 	total  int64 // keys in the range; 0 until that is known

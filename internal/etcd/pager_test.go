@@ -48,7 +48,7 @@ func TestSmallKeysNeedFewRequestsWithAnyNames(t *testing.T) {
 	for name, key := range all {
 		keys := sortedKeys(100_000, key)
 		for _, size := range []int{0, 100, 1 << 10} { // 0 reads only the names
-			got := readSized(t, etcd.Pager{KeysOnly: size == 0}, keys, func(string) int { return size })
+			got := readSized(t, etcd.Pager{}, keys, func(string) int { return size })
 			if !slices.Equal(got.keys, keys) || got.requests > 25 {
 				t.Errorf("%s, values of %d bytes: read %d keys with %d requests", name, size, len(got.keys), got.requests)
 			}
@@ -189,7 +189,7 @@ func TestRefusedPagesCostLittleInAnyOrderOfSizes(t *testing.T) {
 func TestPagesOfNamesAreShort(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[int]int{5000: 1000, 50_000: 6250, 200_000: 10_000} {
-		if got := readSized(t, etcd.Pager{KeysOnly: true}, sortedKeys(n, namings()["one flat directory"]), func(string) int { return 0 }); got.mostKeys != want {
+		if got := readSized(t, etcd.Pager{}, sortedKeys(n, namings()["one flat directory"]), func(string) int { return 0 }); got.mostKeys != want {
 			t.Errorf("the longest page of %d names has %d, want %d", n, got.mostKeys, want)
 		}
 	}

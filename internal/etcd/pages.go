@@ -46,7 +46,7 @@ func (r *reading) pages(ctx context.Context) error {
 // fetch requests one page after the other and sends them to pages.
 func (r *reading) fetch(ctx context.Context, pages chan<- []*mvccpb.KeyValue) error {
 	r.dog.pause() // each page has its own timeout
-	pager := &Pager{From: string(r.req.Key), End: string(r.req.RangeEnd), KeysOnly: r.req.KeysOnly, total: r.left, left: r.left, size: r.size}
+	pager := &Pager{From: string(r.req.Key), End: string(r.req.RangeEnd), total: r.left, left: r.left, size: r.size}
 	for r.left > 0 {
 		pager.size.maxBytes = int64(r.maxPageBytes())
 		resp, err := pager.Next(func(from, end string, limit int64) (*clientv3.GetResponse, error) {

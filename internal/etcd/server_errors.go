@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/status"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -134,7 +133,8 @@ func Is(err, want error) bool {
 
 // ExceedsLimit reports whether a request or its response has more bytes or operations than etcd or the client accepts.
 func ExceedsLimit(err error) bool {
-	return Is(err, rpctypes.ErrTooManyOps) || Is(err, rpctypes.ErrRequestTooLarge) || strings.Contains(status.Convert(err).Message(), "larger than max")
+	size, _ := refusedBytes(err)
+	return size > 0 || Is(err, rpctypes.ErrTooManyOps) || Is(err, rpctypes.ErrRequestTooLarge)
 }
 
 // RefusesWrites reports whether err means that etcd refuses writes because of an alarm.

@@ -48,9 +48,9 @@ func (s storedKeys) readRange(ctx context.Context, from, end string, keysOnly bo
 		if keysOnly {
 			opts = append(opts, clientv3.WithKeysOnly())
 		}
-		return s.Get(ctx, from, opts...)
+		return s.Get(etcd.ForPage(ctx), from, opts...)
 	}
-	pager := etcd.Pager{From: from, End: end, KeysOnly: keysOnly}
+	pager := etcd.Pager{From: from, End: end}
 	for {
 		page, err := pager.Next(get)
 		if err != nil || len(page.Kvs) == 0 {

@@ -40,6 +40,7 @@ func readingLines() []string {
 		"db du", "db diff $DB live", "db history live /registry/configmaps/team-a/app",
 		"db put-back $DB --prefix /registry/configmaps/ --dry-run",
 		"snapshot save $OUT/db",
+		"db diff $DB live --prefix /registry/configmaps/team-a/",
 		"secrets scan",
 		"kube get configmaps,deployments -A",
 		"kube get widget w1 -n team-a" + prefix,
