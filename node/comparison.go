@@ -60,7 +60,8 @@ func (m *Machine) Compare(ctx context.Context, r Replacement) (c Comparison) {
 		return err
 	}
 	read := m.readStopped
-	if c.IsLive = m.isDataInUse(); c.IsLive { // its file changes while it is read
+	c.IsLive = m.isDataInUse()
+	if c.IsLive { // its file changes while it is read
 		read = m.readRunning
 	}
 	err := read(ctx, compare)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -88,6 +89,10 @@ func isObject(i *Item) bool {
 func isManaged(i *Item) bool {
 	if i == nil {
 		return false
+	}
+	isOfAPIServers := strings.HasPrefix(i.Resource, "endpoint") && i.Namespace == "default" && i.Name == "kubernetes"
+	if isOfAPIServers { // each stop of one changes it
+		return true
 	}
 	m, err := i.Meta()
 	return err == nil && (m.Labels["endpoints.kubernetes.io/managed-by"] != "" || slices.ContainsFunc(m.Owners, func(o Owner) bool { return o.Controller }))

@@ -47,6 +47,7 @@ func (w *Watch) Begin(ctx context.Context) (err error) {
 	w.listed, w.decoder = make(map[string]int64), NewDecoder()
 	if ranges := w.Query.Selections[0].ranges(w.Reader.Prefixes, 0); w.Reader.Revision == 0 && len(ranges) > 0 {
 		w.Reader.Revision, err = w.Cluster.Revision(ctx, ranges[0])
+		w.Cluster.Pin(w.Reader.Revision) // its compaction is then no mistake of the user
 	}
 	return err
 }

@@ -23,7 +23,7 @@ type changesView struct {
 	Revision int64  `json:"revision,omitempty"` // of the present data
 	*objects.Effect
 	Details string `json:"details,omitempty"` // the command that lists the differences
-	// Earlier is the ID of the backup before the source. It is only set if nothing comes back or is reverted.
+	// Earlier is the ID of the backup before the source. It is only set if nothing comes back.
 	Earlier string `json:"earlier,omitempty"`
 
 	isLive      bool
@@ -38,33 +38,31 @@ func (o *restoreOptions) compare(ctx context.Context, a *app.App, m *node.Machin
 	if !v.Compared {
 		return v
 	}
-	v.Details = o.diffCommand(a, m, c)
-	if v.bringsNothing() {
+	v.Details = o.diffCommand(a, m, c, source.Prefix != "")
+	if len(v.Back) == 0 {
 		ctx, cancel := context.WithDeadline(ctx, began.Add(node.ComparisonLimit))
 		defer cancel()
 		if own, before := o.from.WithPrevious(ctx, a, o.pinned); before != nil {
 			v.Earlier = repository.ShortID(before.Name)
-			v.earlierKeys = fmt.Sprintf("keys: %s, and %s in this one", before.KeyCount(), own.KeyCount())
+			v.earlierKeys = fmt.Sprintf("%s keys without a lease; this one has %s", before.KeyCount(), own.KeyCount())
 		}
 	}
 	return v
 }
 
-func (o *restoreOptions) diffCommand(a *app.App, m *node.Machine, c node.Comparison) string {
+func (o *restoreOptions) diffCommand(a *app.App, m *node.Machine, c node.Comparison, isKubernetes bool) string {
 	line := []string{"etcdkit", "db", "diff", o.pinned.Short(), m.DataDir}
-	if c.HasObjects() {
+	if c.HasObjects() || (isKubernetes && len(c.Back)+len(c.Lost)+len(c.Reverted) == 0) {
 		line[1] = "kube"
 	}
 	if c.IsLive {
-		line[4] = "live"
+		line = append(line[:4], "live", "--consistency", "s")           // the other nodes may be stopped
 		if a.Global.ContextInUse() != "" || a.Global.GivesEndpoints() { // those may lead to another cluster
 			line = append(line, "--discover", m.Name)
 		}
 	}
 	return hint.ShellLine(slices.Concat(line, o.access)...)
 }
-
-func (v *changesView) bringsNothing() bool { return len(v.Back) == 0 && len(v.Reverted) == 0 }
 
 // write takes at most eight lines. v can be nil.
 func (v *changesView) write(w io.Writer) {
@@ -80,7 +78,7 @@ func (v *changesView) write(w io.Writer) {
 		with = "this node's etcd"
 	}
 	row(w, "compared", fmt.Sprintf("with %s, at revision %d", with, v.Revision))
-	if v.bringsNothing() {
+	if len(v.Back)+len(v.Reverted) == 0 {
 		row(w, "back", "nothing comes back or is reverted; is this the right source?")
 	} else {
 		row(w, "back", v.describe(v.Back, ""))
@@ -91,7 +89,7 @@ func (v *changesView) write(w io.Writer) {
 		row(w, "unknown", v.describe(v.Unknown, ": encrypted or unreadable, and written since"))
 	}
 	if v.Earlier != "" {
-		row(w, "earlier", "backup "+v.Earlier+"; "+v.earlierKeys)
+		row(w, "earlier", "backup "+v.Earlier+" has "+v.earlierKeys)
 	}
 	fmt.Fprintf(w, "%-*s%s\n", labelWidth, "details", output.Printable(v.Details)) // a command is never wrapped
 }

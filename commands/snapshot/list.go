@@ -240,7 +240,7 @@ func withShortIDs(header []string, rows [][]string) ([]string, [][]string) {
 
 // withKeyCounts adds the number of keys before the size, if any backup has it. Only a terminal gets it, because scripts count columns.
 func withKeyCounts(header []string, rows [][]string, all []*repository.Backup) ([]string, [][]string) {
-	if !slices.ContainsFunc(all, func(b *repository.Backup) bool { return b.Fingerprint != nil && b.Fingerprint.KeyStats != nil }) {
+	if !slices.ContainsFunc(all, func(b *repository.Backup) bool { return b.KeyCount() != "?" }) {
 		return header, rows
 	}
 	column := slices.Index(header, "size")

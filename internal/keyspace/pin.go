@@ -5,9 +5,12 @@ import (
 	"sync/atomic"
 )
 
-// Pin makes the calls of Each that ask for the newest revision show the same one: that of the first answer.
-// It is for a command that combines several reads into one result.
-func (c *Cluster) Pin() { c.pin = new(atomic.Int64) }
+// Pin makes the calls of Each that ask for the newest revision show the same one: this one, or for 0 that of the
+// first answer. It is for a command that combines several reads into one result.
+func (c *Cluster) Pin(revision int64) {
+	c.pin = new(atomic.Int64)
+	c.pin.Store(revision)
+}
 
 // errNotPinned ends a read before its first key, because another read has meanwhile pinned another revision.
 var errNotPinned = errors.New("the read is not at the pinned revision")

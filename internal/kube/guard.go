@@ -170,7 +170,8 @@ func (s *nameSearch) add(key string) bool {
 		if s.prefix != "" || !isDir || !slices.Contains(kinds, kind) || slices.Contains(s.kinds[dir], kind) {
 			continue
 		}
-		if s.kinds[dir] = append(s.kinds[dir], kind); len(s.kinds[dir]) >= enough {
+		s.kinds[dir] = append(s.kinds[dir], kind)
+		if len(s.kinds[dir]) >= enough {
 			s.prefix = shownPrefix(dir)
 		}
 	}

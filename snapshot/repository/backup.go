@@ -59,6 +59,18 @@ func (b *Backup) isIntact() bool {
 	return b.Problem == "" && (b.Verified == nil || b.Verified.Result != ResultBad)
 }
 
+// KeyCount returns the number of keys without a lease, with a ~ if it is an estimate, or "?". Unlike Keys, every save records it.
+func (b *Backup) KeyCount() string {
+	switch keys := b.Facts().Keys; {
+	case keys == nil || keys.KeyStats == nil:
+		return "?"
+	case keys.KeyStats.Step > 1:
+		return fmt.Sprint("~", keys.KeyStats.Keys)
+	default:
+		return fmt.Sprint(keys.KeyStats.Keys)
+	}
+}
+
 // HasLostData reports whether the data of a valid manifest is missing, or has another size.
 func (b *Backup) HasLostData() bool { return b.Schema != 0 && b.Problem != "" && !b.Unreadable }
 

@@ -266,18 +266,6 @@ func (m *Manifest) ForeignMember(state *mvccdb.State) string {
 	return fmt.Sprintf("the manifest names member %s, which is not in the snapshot (%s)", m.MemberID, output.Count(len(state.Members), "member"))
 }
 
-// KeyCount returns the number of keys without a lease, with a ~ if it is an estimate, or "?". Unlike Keys, every save records it.
-func (m *Manifest) KeyCount() string {
-	switch f := m.Fingerprint; {
-	case f == nil || f.KeyStats == nil:
-		return "?"
-	case f.KeyStats.Step > 1:
-		return fmt.Sprint("~", f.KeyStats.Keys)
-	default:
-		return fmt.Sprint(f.KeyStats.Keys)
-	}
-}
-
 // Flaw says how a backup without Quorum was taken.
 func (m *Manifest) Flaw() string {
 	if m.Corrupt {

@@ -23,7 +23,8 @@ func WithPrevious(ctx context.Context, repo store.Store, cluster, name string) (
 	if err != nil || i < 0 {
 		return nil, nil
 	}
-	if before, err = NewestGood(read[:i], false); err != nil {
+	before, err = NewestGood(read[:i], false)
+	if err != nil {
 		return nil, nil
 	}
 	return read[i], before

@@ -73,7 +73,7 @@ func TestATimerWithACronExpressionFires(t *testing.T) {
 
 	m.run("until [ $(date +%s) -ge " + due + " ]; do sleep 1; done")
 	m.await("etcdkit job list copy | grep 'last run:.*, succeeded'")
-	m.run(`late=$(( $(date +%s -d "$(systemctl show -P LastTriggerUSec etcdkit-job-copy.timer)") - ` + due + ` )); echo "$late s late"; ((late >= 0 && late < 60))`)
+	m.run(`late=$(( $(date +%s -d "$(systemctl show -P LastTriggerUSec etcdkit-job-copy.timer)") - ` + due + ` )); echo "$late s late"; ((late >= 0)); ((late < 60))`)
 	if m.run(newest) == before {
 		m.t.Error("the timer has stored no backup")
 	}

@@ -102,7 +102,7 @@ func (f *KubeFlags) ObjectsOf(ctx context.Context, a *app.App, source *Source) (
 		return nil, err
 	}
 	if keys.Live != nil {
-		keys.Live.Pin()
+		keys.Live.Pin(0)
 	}
 	s := &Objects{Keyspace: keys, Reader: &objects.Reader{Keys: keys.Source, Revision: f.Revision}}
 	defer func() {

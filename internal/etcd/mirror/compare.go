@@ -103,7 +103,8 @@ func (m *Mirror) repeatIfCompacted(compare func() (pass, error)) error {
 		if !errors.Is(err, rpctypes.ErrCompacted) {
 			return err
 		}
-		if idle++; p.keys > furthest {
+		idle++
+		if p.keys > furthest {
 			furthest, idle = p.keys, 0
 		}
 		if idle == maxIdlePasses {

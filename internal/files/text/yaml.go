@@ -106,6 +106,9 @@ func explain(err error, raw []byte) *SyntaxError {
 	if strings.Contains(found[2], "expected alphabetic or numeric character") { // as for the cron expression */5 * * * *
 		return &SyntaxError{line, "a value that begins with * or & needs quotes"}
 	}
+	if strings.Contains(found[2], "cannot start any token") { // as for @daily or @main
+		return &SyntaxError{line, "not valid YAML: " + found[2] + "; indent with spaces, and put a value that begins with @ in quotes"}
+	}
 	return &SyntaxError{line, "not valid YAML: " + found[2]}
 }
 
