@@ -32,6 +32,11 @@ type changesView struct {
 
 // compare compares the source with the data that it replaces.
 func (o *restoreOptions) compare(ctx context.Context, a *app.App, m *node.Machine, source node.Replacement) *changesView {
+	if a.GCPercent != nil { // unlike the restore around it, a read of a running etcd makes much garbage
+		const garbagePercent = 200
+		a.GCPercent(garbagePercent)
+		defer a.SaveMemory()
+	}
 	began := time.Now()
 	c := m.Compare(ctx, source)
 	v := &changesView{Compared: c.Effect != nil, Reason: c.Obstacle, Revision: c.Revision, Effect: c.Effect, isLive: c.IsLive}
