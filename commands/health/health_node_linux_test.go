@@ -113,7 +113,7 @@ func TestScanSeesWhatTheAPIServerCannotRead(t *testing.T) {
 		n.want(3, "secrets scan --encryption-config /enc.json", "left): - check that every API server", "- only then rewrite")
 		// It is {"kind":"Secret"} under that key.
 		const sealed = "aaaaaaaaaaaaaaaa\x49\x4d\xf5\x5a\xb6\x08\xc9\xf1\xde\xd2\x73\xc4\x7b\xae\x64\xb9\xeb\xd2\xd0\x17\x44\x67\xd2\xf1\x64\xc1\xb6\xa6\x47\x95\x54\xa8"
-		n.want(0, "put /registry/secrets/shop/a k8s:enc:aescbc:v1:k:"+sealed)
+		n.want(0, "put --yes /registry/secrets/shop/a k8s:enc:aescbc:v1:k:"+sealed)
 		n.want(3, "secrets scan", "has no --encryption-provider-config")
 		n.write("/etc/kubernetes/manifests/kube-apiserver.yaml", pod("kube-apiserver", "--etcd-servers=https://127.0.0.1:2379 --encryption-provider-config=/enc.json"))
 		n.want(0, "secrets scan", "!next steps")

@@ -238,12 +238,12 @@ func withShortIDs(header []string, rows [][]string) ([]string, [][]string) {
 	return slices.Insert(header, 0, "id"), rows
 }
 
-// withKeyCounts adds the number of keys before the size, if any backup has it. Only a terminal gets it, because scripts count columns.
+// withKeyCounts adds the number of keys after the size, if any backup has it. Only a terminal gets it, because scripts count columns.
 func withKeyCounts(header []string, rows [][]string, all []*repository.Backup) ([]string, [][]string) {
 	if !slices.ContainsFunc(all, func(b *repository.Backup) bool { return b.KeyCount() != "?" }) {
 		return header, rows
 	}
-	column := slices.Index(header, "size")
+	column := slices.Index(header, "size") + 1
 	for i, b := range all {
 		rows[i] = slices.Insert(rows[i], column, b.KeyCount())
 	}

@@ -19,7 +19,7 @@ func TestAListOnATerminalShowsTheNumberOfKeys(t *testing.T) {
 	env := clitest.NewEnv(t, nil, &out, &out)
 	env.OutTTY, env.Width, env.Environ = true, 80, append(env.Environ, "NO_COLOR=1")
 	commands.Main(t.Context(), []string{"etcdkit", "snapshot", "list", g.repo}, env)
-	if !regexp.MustCompile(`KEYS +SIZE.*\n.* 42 +\d+ KiB`).Match(out.Bytes()) {
+	if !regexp.MustCompile(`SIZE +KEYS.*\n.* KiB +42 `).Match(out.Bytes()) {
 		t.Errorf("on a terminal:\n%s", &out)
 	}
 	if piped, _ := g.run(0, "snapshot", "list", g.repo); strings.Contains(piped, "KEYS") {

@@ -43,8 +43,8 @@ saves() {
 saves backup /var/backups/etcd/
 saves local /var/backups/copy/
 etcdkit snapshot show /var/backups/copy/ latest | grep copy=local
-etcdkit del /registry/secrets/default/plain
-etcdkit put /registry/secrets/default/sealed k8s:enc:aescbc:v1:key1:0123456789abcdef0123456789abcdef
+etcdkit del --yes /registry/secrets/default/plain
+etcdkit put --yes /registry/secrets/default/sealed k8s:enc:aescbc:v1:key1:0123456789abcdef0123456789abcdef
 echo none >/etc/etcdkit/ping-url # a ping to the recorded, closed port would be repeated for half a minute
 told() { compgen -G '/var/lib/etcdkit/jobs/*scan*.chat'; }
 [ ! -e /etc/etcdkit/chat-url ] || told
