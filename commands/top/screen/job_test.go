@@ -159,14 +159,18 @@ func TestTheViewWaitsForItsCommand(t *testing.T) {
 func TestACommandAsksInTheView(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
+		typed := make(chan struct{})
 		d := drive(t, func(_ context.Context, terminal cli.Terminal) int {
+			<-typed
 			env := &cli.Env{TTY: func() (cli.Terminal, error) { return terminal, nil }}
 			yes, _ := env.Ask("Continue?")
 			password, _ := env.AskPassword("Password: ")
 			fmt.Fprintln(terminal, yes, password == "q/hunter")
 			return 0
 		})
-		d.shows("Hy", "Continue? [y/N] _") // the y is too early
+		d.shows("Hy", "running for")
+		close(typed)
+		d.shows("", "Continue? [y/N] _") // the y was too early
 		d.shows("yes", "Continue? [y/N] yes_")
 		d.shows("\r", "Password: _")
 		for _, step := range [][2]string{{"q/hunter", "Password: _"}, {"\r", "true true"}} {
