@@ -181,7 +181,7 @@ func TestLongADeletionSkipsNoKeysOfOlderServers(t *testing.T) {
 	}
 }
 
-// etcd before 3.7 loads the value of each key that it lists, which is no reason to skip large ones.
+// The guard must check keys with large values too, although etcd before 3.7 loads each value to list its key.
 func checkNoKeyIsSkipped(t *testing.T, program reference.Program) {
 	endpoints := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: program}).Endpoints()
 	inPages, _ := etcdtest.MeteredClient(t, endpoints...)

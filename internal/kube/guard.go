@@ -21,8 +21,8 @@ type verdict struct {
 	err     error
 }
 
-// Around returns the outermost prefix of Kubernetes around the first of some keys that has one, or "".
-// A missing permission is an error only if there is no such prefix.
+// Around finds the first key that is inside a Kubernetes prefix, and returns its outermost prefix, or "".
+// It reports a denied read only if it finds no prefix.
 func (v Verdicts) Around(keys ...string) (prefix string, denied error) {
 	for _, key := range keys {
 		for _, dir := range guardedDirs(key) {
