@@ -64,7 +64,7 @@ func (m *Machine) keyPrefix(detected string) string {
 func oldestIn(ctx context.Context, db *mvccdb.DB) (oldest []mvccdb.Origin, isIntact bool, err error) {
 	var scan mvccdb.OriginScan
 	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: scan.Watch})
-	oldest = slices.DeleteFunc(scan.Oldest(0).Oldest, func(o mvccdb.Origin) bool { return strings.HasPrefix(string(o.Key), "etcdkit/") })
+	oldest = slices.DeleteFunc(scan.Oldest(0).Oldest, func(o mvccdb.Origin) bool { return strings.HasPrefix(string(o.Key), keyspace.OwnPrefix) })
 	return oldest, err == nil && report.Good(), err
 }
 

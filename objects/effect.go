@@ -77,7 +77,7 @@ func EffectOf(ctx context.Context, present, replacement keyspace.Side, prefixes 
 
 // isPassing reports whether a key is absent, has a lease, or only serves a tool.
 func isPassing(rec *keyspace.Record) bool {
-	return rec == nil || rec.Lease != 0 || bytes.HasPrefix(rec.Key, []byte("etcdkit/")) || kube.Purpose(string(rec.Key)) != ""
+	return rec == nil || rec.Lease != 0 || bytes.HasPrefix(rec.Key, []byte(keyspace.OwnPrefix)) || kube.Purpose(string(rec.Key)) != ""
 }
 
 // isObject reports whether an API server has written a value. Another program may use its prefix, too. i can be nil.

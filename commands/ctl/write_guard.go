@@ -82,7 +82,7 @@ func (c *writeCheck) questions(ctx context.Context, ops ...clientv3.Op) (questio
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op clientv3.Op) bool { return !op.IsPut() && !op.IsDelete() })
 	c.lookAround(ctx, ops...)
 	own := sync.OnceValues(func() (*clientv3.GetResponse, error) {
-		return c.keys.Get(ctx, ownPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithRev(c.all.revision))
+		return c.keys.Get(ctx, keyspace.OwnPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithRev(c.all.revision))
 	})
 	questions = make([]string, len(ops))
 	var group errgroup.Group
@@ -256,10 +256,7 @@ func (c *writeCheck) count(ctx context.Context, op clientv3.Op, revision int64) 
 	return keyCount{keys: resp.Count, revision: resp.Header.GetRevision(), cluster: resp.Header.GetClusterId()}
 }
 
-// ownPrefix is where etcdkit keeps its locks and notes.
-const ownPrefix = "etcdkit/"
-
-// ownKeys returns the names of the keys below ownPrefix.
+// ownKeys returns the names of the keys below keyspace.OwnPrefix.
 type ownKeys func() (*clientv3.GetResponse, error)
 
 // coversAllKeys reports whether op's range holds all keys except etcdkit's own. A user

@@ -112,7 +112,7 @@ func diffStream(ctx context.Context, sides [2]keyspace.Side, found *sources.Diff
 // isIgnoredLock reports whether a key is a lock of etcdkit that the user has not asked for. Each
 // state in a change log has the lock of its archiver, which is not part of the user's data.
 func isIgnoredLock(key []byte, asked string) bool {
-	return bytes.HasPrefix(key, []byte(etcdlock.Prefix)) && !strings.HasPrefix(asked, "etcdkit/")
+	return bytes.HasPrefix(key, []byte(etcdlock.Prefix)) && !strings.HasPrefix(asked, keyspace.OwnPrefix)
 }
 
 func keyChangeOf(before, after *keyspace.Record, asked string) keyChange {

@@ -10,6 +10,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
+// OwnPrefix is where etcdkit keeps its locks and notes.
+const OwnPrefix = "etcdkit/"
+
 var (
 	// ErrCompacted means that a revision is older than the last compaction.
 	ErrCompacted = errors.New("the revision has been compacted")

@@ -34,7 +34,7 @@ func Find(ctx context.Context, file *keyspace.File) (found Keys, err error) {
 		return found, err
 	}
 	_, err = file.Each(ctx, keyspace.Range{KeysOnly: true}, func(r *keyspace.Record) error {
-		if r.Lease == 0 || bytes.HasPrefix(r.Key, []byte("etcdkit/")) {
+		if r.Lease == 0 || bytes.HasPrefix(r.Key, []byte(keyspace.OwnPrefix)) {
 			return nil
 		}
 		if found.count < maxExamples {
