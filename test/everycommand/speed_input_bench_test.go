@@ -29,6 +29,9 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
 
+// commandTimeout leaves it to the time limit of the benchmark to end a slow run.
+const commandTimeout = "10m"
+
 // input is one shape in one size: its files and servers, and the variables that name them.
 type input struct {
 	b         *testing.B
@@ -57,7 +60,7 @@ func newInput(b *testing.B) *input {
 	}
 	in.variables = map[string]string{
 		"KIT": builtProgram(b), "CTL": reference.Path(b, reference.Etcdctl), "UTL": reference.Path(b, reference.Etcdutl),
-		"ETCDCTL_ENDPOINTS": "127.0.0.1:1", "ETCDCTL_COMMAND_TIMEOUT": "10m",
+		"ETCDCTL_ENDPOINTS": "127.0.0.1:1", "ETCDKIT_COMMAND_TIMEOUT": commandTimeout,
 	}
 	return in
 }
@@ -124,7 +127,11 @@ func (in *input) prepare(program string, r row, servers map[string]string) *run 
 		in.shellWith(own, r.prepare)
 	}
 	maps.Copy(own, servers)
-	return &run{in, r, in.command(home, own, program, in.arguments(r.line, own)...)}
+	args := in.arguments(r.line, own)
+	if r.upstream == reference.Etcdctl { // its get reads the timeout before it applies its variables
+		args = append(args, "--command-timeout="+commandTimeout)
+	}
+	return &run{in, r, in.command(home, own, program, args...)}
 }
 
 // finish runs the process. The output goes to a file, as with >.
