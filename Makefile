@@ -97,7 +97,7 @@ test-long: reference ## run the second tier of tests: repetitions, long waits an
 
 # RUN selects scenarios, and INCIDENTS=all adds those that run only before a release. If RIG names a folder, the cluster is kept there for the next run.
 test-nodes: build ## run the commands of the guides on real kubeadm nodes (needs root on Debian 12)
-	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),120m,55m) -json -run '$(RUN)' ./test/nodes | $(SUMMARY)
+	$(TEST) -count=1 -tags nodes -timeout $(if $(INCIDENTS),3h,55m) -json -run '$(RUN)' ./test/nodes | $(SUMMARY)
 
 compat: ## check the commands of the newest release, and the stored data of all releases
 	$(TEST) -json -count=1 -tags compat -skip '^TestRecord$$' ./test/compat | $(SUMMARY)

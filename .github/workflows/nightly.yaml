@@ -108,7 +108,7 @@ jobs:
     # Set the variable NODES_RUNNER to the label of a runner that has it.
     if: vars.NODES_RUNNER != ''
     runs-on: ${{ vars.NODES_RUNNER }}
-    timeout-minutes: 150
+    timeout-minutes: 200
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -20,8 +20,7 @@ type playbook struct{ controller *machine }
 
 func TestAnsible(t *testing.T) {
 	beforeARelease(t)
-	rig(t, "wipe", "m1", "m2", "m3", "vault")
-	rig(t, "boot", "m1", "m2", "m3", "vault")
+	bootNew(t, "m1", "m2", "m3", "vault")
 	members, vault := startDebiansEtcd(t), &machine{t: t, name: "vault"}
 	p := newPlaybook(vault)
 	members[0].run("etcdkit put mark saved; mkdir -p /var/{cache,lib/dpkg/{info,updates}}; touch /var/lib/dpkg/status")
@@ -57,7 +56,6 @@ func TestAnsible(t *testing.T) {
 		vault.run("AWS_ACCESS_KEY_ID=reader AWS_SECRET_ACCESS_KEY=of-the-guides etcdkit snapshot restore s3://backups/etcd/"+name+
 			" --s3-endpoint http://10.99.0.20:7070 --identity backup.key --data-dir "+m.name+"\netcdkit db get mark --from "+m.name, "saved")
 	}
-	rig(t, "wipe", "m1", "m2", "m3", "vault")
 }
 
 // newPlaybook follows the guide. The first node gets a package, and the others a binary.

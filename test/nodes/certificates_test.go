@@ -78,8 +78,7 @@ func TestExpiredCertificates(t *testing.T) {
 
 // singleNode makes cp4 a cluster of its own, without a control-plane endpoint.
 func singleNode(t *testing.T) (*machine, *operator) {
-	rig(t, "wipe", "cp4")
-	rig(t, "boot", "cp4")
+	bootNew(t, "cp4")
 	m := &machine{t: t, name: "cp4"}
 	must(t, os.CopyFS(m.path("/root/kubeadm"), os.DirFS("testdata/kubeadm")))
 	m.run(`sed -i -E '/^(certificateKey|patches|controlPlaneEndpoint):/d' kubeadm/init.yaml
@@ -96,7 +95,6 @@ func TestExpiredCertificatesAfterAShutdown(t *testing.T) {
 	m.expire(kubeadmPKI+"ca", "/var/lib/kubelet/pki/kubelet-client-current.pem")
 	m.reboot()
 	o.follow()
-	rig(t, "wipe", "cp4")
 }
 
 const (
@@ -114,8 +112,7 @@ const (
 
 func TestExpiredCertificatesOfAnOwnCA(t *testing.T) {
 	beforeARelease(t)
-	rig(t, "wipe", "m1", "m2", "m3")
-	rig(t, "boot", "m1", "m2", "m3")
+	bootNew(t, "m1", "m2", "m3")
 	members := []*machine{{t: t, name: "m1"}, {t: t, name: "m2"}, {t: t, name: "m3"}}
 	members[0].run(newKey + " -x509 -days 3650 -subj /CN=own-ca -addext basicConstraints=critical,CA:TRUE -keyout ca.key -out ca.crt")
 	members[0].await("scp ca.* m2:; scp ca.* m3:")
@@ -146,7 +143,6 @@ func TestExpiredCertificatesOfAnOwnCA(t *testing.T) {
 		o.follow()
 	})
 	members[2].run("etcdkit get before", "saved")
-	rig(t, "wipe", "m1", "m2", "m3")
 }
 
 // moveToSpareAddress gives the machine the address of cp5, which the load balancer knows.
@@ -184,5 +180,4 @@ func TestNewAddressOfASingleNode(t *testing.T) {
 	m.moveToSpareAddress()
 	o.follow()
 	m.wantNoTraceOf("10.99.0.14")
-	rig(t, "wipe", "cp4")
 }

@@ -255,13 +255,11 @@ func TestEncryptionOfOneNodeWithAPassword(t *testing.T) {
 	m.session = "export ETCDKIT_USER=root:made-up; "
 	r.run(m, `printf 'y\ny\n' | script -qec '`+distro.EncryptCommand+`' /dev/null`, "Is the key key1 stored", "Done")
 	m.run("[ $(stat -c %a " + encryption.File + ") = 600 ]; kubectl -n shop get secret db")
-	rig(t, "wipe", "cp4")
 }
 
 func TestEncryptionWithAnExternalEtcd(t *testing.T) {
 	beforeARelease(t)
-	rig(t, "wipe", "cp4", "m1", "m2", "m3")
-	rig(t, "boot", "cp4", "m1", "m2", "m3")
+	bootNew(t, "cp4", "m1", "m2", "m3")
 	startDebiansEtcd(t)
 	m := &machine{t: t, name: "cp4"}
 	m.write("/root/init.yaml", "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: "+m.run("kubeadm version -o short")+
@@ -270,5 +268,4 @@ func TestEncryptionWithAnExternalEtcd(t *testing.T) {
 	r := beginRecovery(t)
 	r.run(m, encrypt+" --key-stored "+r.turn(m, "").Key, "Done", "secretbox")
 	m.run("kubectl get secret early")
-	rig(t, "wipe", "cp4", "m1", "m2", "m3")
 }

@@ -93,6 +93,16 @@ func rig(t *testing.T, args ...string) {
 	t.Logf("rig %s: %.0f s", strings.Join(args, " "), time.Since(start).Seconds())
 }
 
+// bootNew starts machines with empty disks, and wipes them when the test ends, also after a failure. Otherwise the load
+// balancer would send the requests of later tests to the cluster that one of them has.
+func bootNew(t *testing.T, names ...string) {
+	t.Helper()
+	wipe := func() { rig(t, append([]string{"wipe"}, names...)...) }
+	wipe()
+	t.Cleanup(wipe)
+	rig(t, append([]string{"boot"}, names...)...)
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

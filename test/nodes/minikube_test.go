@@ -9,8 +9,7 @@ import (
 
 func TestMinikube(t *testing.T) {
 	beforeARelease(t)
-	rig(t, "wipe", "minikube")
-	rig(t, "boot", "minikube")
+	bootNew(t, "minikube")
 	m := &machine{t: t, name: "minikube"}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -51,5 +50,4 @@ func TestMinikube(t *testing.T) {
 	}
 	m.run(color, "red")
 	m.await("etcdkit health")
-	rig(t, "wipe", "minikube")
 }

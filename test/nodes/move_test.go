@@ -44,8 +44,7 @@ func TestANodeIsAddedAndRemoved(t *testing.T) {
 	beforeARelease(t)
 	s := useSite(t)
 	cp4, mark, r := &machine{t: t, name: "cp4"}, s.mark(), beginRecovery(t)
-	rig(t, "boot", "cp4")
-	t.Cleanup(func() { rig(t, "wipe", "cp4") })
+	bootNew(t, "cp4")
 	ofSite := strings.NewReplacer("/etc/kubernetes/encryption/config.yaml", "/etc/kubernetes/enc/enc.yaml", "cp3", "cp4", "kubeadm reset", "kubeadm reset --force")
 
 	r.run(s.cp1, ofSite.Replace(block(t, moveGuide, "tar -chPf")))

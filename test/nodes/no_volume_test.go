@@ -35,6 +35,5 @@ func TestTheDataDirectoryIsOnNoVolume(t *testing.T) {
 		m.wantExit(badVerdict, "etcdkit health", "--data-dir=/var/lib/etcd-restored", "mountPath: /var/lib/etcd-restored")
 		o.follow()
 		m.run("grep -q /in-the-container before-restart.db")
-		rig(t, "wipe", "cp4")
 	})
 }

@@ -20,8 +20,7 @@ WantedBy=multi-user.target
 
 func TestRejoinWithAPlainUnit(t *testing.T) {
 	beforeARelease(t)
-	rig(t, "wipe", "m1", "m2", "m3")
-	rig(t, "boot", "m1", "m2", "m3")
+	bootNew(t, "m1", "m2", "m3")
 	m1, m2, m3 := &machine{t: t, name: "m1"}, &machine{t: t, name: "m2"}, &machine{t: t, name: "m3"}
 	for i, m := range []*machine{m1, m2, m3} {
 		m.write("/root/etcd.service", fmt.Sprintf(plainUnit, fmt.Sprintf("10.99.0.%d", 21+i)))
@@ -42,5 +41,4 @@ func TestRejoinWithAPlainUnit(t *testing.T) {
 	m1.run("install -m 644 etcd.service /lib/systemd/system/")
 	m1.reboot()
 	m1.run("systemctl show -p Environment etcd", "ETCD_INITIAL_CLUSTER_STATE=existing")
-	rig(t, "wipe", "m1", "m2", "m3")
 }

@@ -32,8 +32,7 @@ func startDebiansEtcd(t *testing.T) []*machine {
 }
 
 func TestRestoreUnderSystemd(t *testing.T) {
-	rig(t, "wipe", "m1", "m2", "m3")
-	rig(t, "boot", "m1", "m2", "m3")
+	bootNew(t, "m1", "m2", "m3")
 	members := startDebiansEtcd(t)
 	m1, m2, m3 := members[0], members[1], members[2]
 	m1.run("etcdkit put mark saved")
@@ -66,7 +65,6 @@ func TestRestoreUnderSystemd(t *testing.T) {
 	beginRecovery(t).failedStarts(m3)
 	t.Run("full disk", fullDisk)
 	t.Run("NOSPACE", noSpace)
-	rig(t, "wipe", "m1", "m2", "m3")
 }
 
 // failedStarts keeps the service from starting in several ways, and follows the advice of health each time.
