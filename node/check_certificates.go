@@ -7,7 +7,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/peerports"
 	"github.com/etcdkit/etcdkit/health/thisnode"
-	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -49,12 +48,4 @@ func (m *Machine) diagnosed(ctx context.Context, endpoints []string, answers pee
 		a.Err = etcd.Diagnose(ctx, m.Client.At(endpoint), a.Err)
 		return a
 	})
-}
-
-// outdatedControllerSteps restart the controllers if a renewal or a new address has changed their kubeconfig files.
-func (m *Machine) outdatedControllerSteps(p *Plan) []Step {
-	if distro.OutdatedControllers(m.Root, m.Now()) == nil {
-		return nil
-	}
-	return m.controllerSteps(p)
 }

@@ -97,6 +97,15 @@ func (m *Machine) controllerSteps(p *Plan) []Step {
 	}}}
 }
 
+// outdatedControllerSteps restart the controllers if a renewal or a new address has changed their kubeconfig files,
+// or if another command than "node restore" has restored the data.
+func (m *Machine) outdatedControllerSteps(p *Plan) []Step {
+	if distro.OutdatedControllers(m.Root, m.Now()) == nil && !m.ControllersMissedRestore(m.Root) {
+		return nil
+	}
+	return m.controllerSteps(p)
+}
+
 // restartController ends the process of a static pod, which the kubelet then starts again. Its manifest stays, so no
 // interruption can leave the controller stopped.
 func (m *Machine) restartController(ctx context.Context, p *Plan, s distro.Service) error {

@@ -55,3 +55,24 @@ func TestACopyOfAnotherMemberDoesNotStart(t *testing.T) {
 	cp3.want(0, rejoin)
 	wantVoters(t, "first", all...)
 }
+
+func TestAStartRestartsTheControllersAfterAPlainRestore(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := newCluster(t, 1, false)[0]
+	m.completeKubeadm()
+	ends := m.superviseController("kube-controller-manager", "/etc/own.conf")
+	m.write(manifests+"kube-controller-manager.yaml", pod("kube-controller-manager", "kubeconfig=/etc/own.conf"))
+	m.want(0, "snapshot save /var/lib/s.db")
+	m.want(0, restart, "!controller")
+
+	m.want(0, stop)
+	must(t, os.RemoveAll(m.root+ownData))
+	m.want(0, "snapshot restore /var/lib/s.db --data-dir "+ownData+" --name cp1 --initial-cluster cp1="+m.peerURL()+" --initial-advertise-peer-urls "+m.peerURL())
+	m.want(0, start, "restart the controller manager")
+	m.want(0, restart, "!controller")
+	if len(ends) != 1 {
+		t.Errorf("the controller has ended %d times, want once", len(ends))
+	}
+}

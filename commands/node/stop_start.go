@@ -20,9 +20,9 @@ The stop holds across a reboot, until "node start": manifests move to
 
 const startHelp = `Starts etcd and then the API server on this machine. It waits until both serve,
 unless the cluster needs further nodes for its quorum. It restarts the controller
-manager and the scheduler if their kubeconfig files have changed. If a pod has
-failed, it restarts the kubelet, which could otherwise ignore a corrected
-manifest.
+manager and the scheduler if their kubeconfig files have changed, or if the data
+was restored while they ran. If a pod has failed, it restarts the kubelet, which
+could otherwise ignore a corrected manifest.
 
 It refuses if a peer answers for another cluster, as after a restore: then use
 "node rejoin". If that cluster appears during the start, etcd is stopped again.

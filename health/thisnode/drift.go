@@ -2,17 +2,12 @@ package thisnode
 
 import (
 	"context"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/problem"
-	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -35,7 +30,7 @@ type Drift struct {
 
 // ReadDrift reads the node whose files are below root.
 func ReadDrift(ctx context.Context, root machine.Root, n distro.Node, now time.Time) Drift {
-	d := Drift{undecryptable: undecryptable(ctx, root, n.APIServer, now), restored: restoreSinceAPIServer(root, n)}
+	d := Drift{undecryptable: undecryptable(ctx, root, n.APIServer, now), restored: n.RestoreSinceAPIServer(root)}
 	d.missingDisk, d.movedAPIServer = FindMissingDisk(root, n), n.MovedAPIServer(root)
 	d.configFile, d.unknownKeys = n.UnknownKeys(root)
 	d.startFaults = FindStartFaults(ctx, root, n, now)
@@ -66,31 +61,6 @@ func undecryptable(ctx context.Context, root machine.Root, api distro.Service, n
 		what = "some objects"
 	}
 	return what
-}
-
-// restoreSinceAPIServer returns when the data of a node was restored, if its API server has run since before then.
-//
-// New files prove nothing, because a member that joins again has them, too. But a restore begins a new history: it alone
-// writes a raft snapshot in term 1, which ends before a cluster has its first leader. Source: saveWALAndSnap in etcdutl.
-func restoreSinceAPIServer(root fs.FS, n distro.Node) (restored time.Time) {
-	if n.DataDir == "" {
-		return restored
-	}
-	const firstTerm = "0000000000000001-"
-	snapshots, _ := regular.WithEnding(datadir.At(n.DataDir).Snap(), ".snap") // without them, nothing is known
-	at := slices.IndexFunc(snapshots, func(file string) bool { return strings.HasPrefix(filepath.Base(file), firstTerm) })
-	if at < 0 {
-		return restored
-	}
-	info, err := os.Stat(snapshots[at])
-	api, runs := n.ObservedProcess(root, distro.Service{Program: "kube-apiserver"})
-	if err != nil || !runs {
-		return restored
-	}
-	if started, isKnown := api.Start(); !isKnown || !started.Before(info.ModTime()) {
-		return restored
-	}
-	return info.ModTime()
 }
 
 // isBlockedByDrift reports whether the drift can be the reason why etcd is down. A member without data must not be started.
@@ -189,10 +159,11 @@ func (f Facts) outdatedAPIServer() []problem.Problem {
 	if f.Drift.restored.IsZero() || f.State != Answers {
 		return nil
 	}
-	restart := hint.Step{Where: hint.On(hint.ThisNode), Why: "restart the API server"}
+	restart := hint.Step{Where: hint.On(hint.ThisNode), Why: "restart the API server, and then the controller manager, the scheduler and the kubelet"}
 	if f.Node.Operable() && f.Node.APIServer.Manager != distro.Unmanaged {
-		restart.Why, restart.Command = "restart etcd and the API server", distro.RestartCommand
+		restart.Why, restart.Command = "restart the control plane", distro.RestartCommand
 	}
-	return advise(problem.Warning, problem.APIServerOlderThanRestore, hint.Steps{restart},
+	clients := hint.Step{If: "the restore had no --bump-revision", Why: "also restart the other kubelets, and all pods that watch objects, or they miss changes"}
+	return advise(problem.Warning, problem.APIServerOlderThanRestore, hint.Steps{restart, clients},
 		"the API server has run since before the restore of %s, so its cache can still have the objects from before", output.Time(f.Drift.restored))
 }

@@ -75,8 +75,7 @@ func OutdatedControllers(root fs.FS, now time.Time) (outdated []Service) {
 			continue
 		}
 		isOlder := func(pid int) bool {
-			start, isKnown := machine.ProcessOf(root, pid).Start()
-			return isKnown && info.ModTime().After(start) && info.ModTime().Before(now) // no restart would cure a date in the future
+			return hasStartedBefore(machine.ProcessOf(root, pid), info.ModTime()) && info.ModTime().Before(now) // no restart would cure a date in the future
 		}
 		if slices.ContainsFunc(ControllerPIDs(root, s), isOlder) {
 			outdated = append(outdated, s)

@@ -110,6 +110,9 @@ func TestTheRestoreOfTheTutorialsOnASingleNode(t *testing.T) {
 	m, o := singleNode(t)
 	m.wantNoDrift()
 	m.run("etcdkit snapshot save snap.db; kubectl create configmap after")
+	// The controllers then wait for revisions that the restored data will not reach for a long time.
+	m.run("for n in {1..1000}; do etcdkit put filler $n; done")
+	m.startPod("lost")
 	m.restoreAsTutorialsDo("snap.db")
 	m.awaitProblem("api-server-older-than-restore")
 	o.follow()
@@ -124,5 +127,4 @@ func TestTheRestoreOfTheTutorialsOnASingleNode(t *testing.T) {
 	o.run(m, "echo found | "+advised(t, out, "etcdkit --endpoints")+" --interactive=false")
 	o.run(m, advised(t, out, "rm "))
 	m.run("etcdkit auth disable --user root:found")
-	rig(t, "wipe", "cp4")
 }
