@@ -22,7 +22,7 @@ type Failure struct {
 func NewFailure() *Failure { return &Failure{done: make(chan struct{})} }
 
 // askedAfterRemoval is the panic of a member that is asked for its status in the second between its removal and its
-// stop. That member ends anyway, and the others are sound, so only the request is lost.
+// stop. That member ends anyway, and the others are sound, so only the request fails.
 const askedAfterRemoval = "failed to find local ID in cluster members"
 
 // OnWrite runs after a line of level fatal or panic was logged.

@@ -3,8 +3,10 @@ package embedded
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"google.golang.org/grpc"
@@ -28,8 +30,20 @@ func (l *lateRequests) options() []grpc.ServerOption {
 			if l.stopping() {
 				return nil, errStopped
 			}
-			defer l.recover(&err)
-			return next(ctx, req)
+			handle := func() {
+				defer l.recover(&err)
+				resp, err = next(ctx, req)
+			}
+			if _, isStatus := req.(*pb.StatusRequest); !isStatus {
+				handle()
+				return resp, err
+			}
+			// After askedAfterRemoval, the goroutine of the handler ends without an answer, so it cannot be that of the request.
+			err = errStopped
+			var handling sync.WaitGroup
+			handling.Go(handle)
+			handling.Wait()
+			return resp, err
 		}),
 		grpc.ChainStreamInterceptor(func(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) (err error) {
 			if l.stopping() {

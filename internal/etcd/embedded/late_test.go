@@ -6,7 +6,10 @@ import (
 	"sync"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
@@ -38,8 +41,8 @@ func TestRequestsWhileAMemberStops(t *testing.T) {
 	}
 }
 
-// A member that has applied its own removal serves for another second. A request in that time must not end the others.
-// The test removes the leader, because a follower can be cut off before it learns of its removal.
+// A member that has applied its own removal serves for another second. A request in that time must get an answer, and must
+// not end the others. The test removes the leader, because a follower can be cut off before it learns of its removal.
 func TestLongRequestsWhileAMemberIsRemoved(t *testing.T) {
 	need.SecondTier(t)
 	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
@@ -50,9 +53,14 @@ func TestLongRequestsWhileAMemberIsRemoved(t *testing.T) {
 	})
 	removed := cluster.Members[leader]
 	client := etcdtest.Client(t, removed.Endpoint())
-	var asking sync.WaitGroup
-	asking.Go(func() { askUntil(t.Context(), client, removed.Endpoint()) })
-	t.Cleanup(asking.Wait)
+	refused := make(chan error, 1)
+	go func() {
+		var err error
+		for withoutRetries := pb.NewMaintenanceClient(client.ActiveConnection()); err == nil; {
+			_, err = withoutRetries.Status(t.Context(), &pb.StatusRequest{})
+		}
+		refused <- err
+	}()
 
 	etcdtest.Until(t, "the member to stop after its removal", func(ctx context.Context) bool {
 		_, _ = client.MemberRemove(ctx, removed.ID()) // a young cluster refuses it
@@ -61,6 +69,10 @@ func TestLongRequestsWhileAMemberIsRemoved(t *testing.T) {
 
 	if err := cluster.Err(); err != nil {
 		t.Fatal(err)
+	}
+	etcdtest.Until(t, "an answer to the last request", func(context.Context) bool { return len(refused) > 0 })
+	if err := <-refused; status.Code(err) != codes.Unavailable {
+		t.Errorf("%v, want the code Unavailable", err)
 	}
 }
 
