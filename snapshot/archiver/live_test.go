@@ -178,7 +178,9 @@ func TestTheArchiveIsLocked(t *testing.T) {
 	fail(t, err)
 	var log []store.Object
 	for _, o := range objects {
-		if strings.HasSuffix(o.Key, "/idle.json") || strings.HasSuffix(o.Key, "/index.zst") { // are replaced again and again
+		// These two are replaced again and again. The server may still work on a cancelled replacement, and then lists its
+		// temporary file, such as .idle.json.sgwtmp.123.
+		if strings.Contains(o.Key, "idle.json") || strings.Contains(o.Key, "index.zst") {
 			continue
 		}
 		want := until.Add(archiver.DefaultBaseEvery) // a base outlasts the segments that need it
