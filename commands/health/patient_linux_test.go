@@ -95,10 +95,13 @@ func (p *patient) status(i int) *clientv3.StatusResponse {
 	return status
 }
 
-// fill writes history until the file has a share of the quota, or an alarm is armed.
+// fill writes history until the file of the first member has a share of the quota, or an alarm is armed. With larger values, the
+// free pages of the members would differ by a fifth of the quota, and another member could be full by then.
 func (p *patient) fill(share float64) {
 	etcdtest.Until(p.t, "a large file", func(ctx context.Context) bool {
-		_, _ = p.client.Put(ctx, "big", strings.Repeat("x", 100_000))
+		for range 10 {
+			_, _ = p.client.Put(ctx, "big", strings.Repeat("x", 10_000))
+		}
 		status := p.status(0)
 		return float64(status.DbSize) >= share*patientQuota || strings.Contains(strings.Join(status.Errors, ""), "NOSPACE")
 	})
