@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -174,13 +175,17 @@ func TestTheArchiveIsLocked(t *testing.T) {
 	r.awaitArchived(end)
 	fail(t, stop())
 
-	objects, err := r.Repository.List(t.Context(), "")
-	fail(t, err)
+	// The server may still work on a cancelled replacement of idle.json, and lists its temporary file until then.
+	var objects []store.Object
+	etcdtest.Until(t, "a listing without temporary files", func(ctx context.Context) bool {
+		var err error
+		objects, err = r.Repository.List(ctx, "")
+		fail(t, err)
+		return !slices.ContainsFunc(objects, func(o store.Object) bool { return strings.Contains(o.Key, ".sgwtmp.") })
+	})
 	var log []store.Object
 	for _, o := range objects {
-		// These two are replaced again and again. The server may still work on a cancelled replacement, and then lists its
-		// temporary file, such as .idle.json.sgwtmp.123.
-		if strings.Contains(o.Key, "idle.json") || strings.Contains(o.Key, "index.zst") {
+		if strings.HasSuffix(o.Key, "/idle.json") || strings.HasSuffix(o.Key, "/index.zst") { // are replaced again and again
 			continue
 		}
 		want := until.Add(archiver.DefaultBaseEvery) // a base outlasts the segments that need it
