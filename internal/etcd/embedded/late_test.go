@@ -53,6 +53,9 @@ func TestLongRequestsWhileAMemberIsRemoved(t *testing.T) {
 	})
 	removed := cluster.Members[leader]
 	client := etcdtest.Client(t, removed.Endpoint())
+	var asking sync.WaitGroup
+	asking.Go(func() { askUntil(t.Context(), client, removed.Endpoint()) })
+	t.Cleanup(asking.Wait)
 	refused := make(chan error, 1)
 	go func() {
 		var err error
