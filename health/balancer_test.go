@@ -93,7 +93,7 @@ func TestALoadBalancerThatIsNoticedLateHidesNoMember(t *testing.T) {
 // The reads use the second connection, which reaches another member than all others.
 func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 	t.Parallel()
-	endpoints := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Calm}).Endpoints()
+	endpoints := etcdtest.Start(t, embedded.Options{Members: 3}).Endpoints()
 	endpoints = slices.Concat(endpoints[:2], slices.Repeat(endpoints[:1], 100))
 	opts := cluster.Options{Only: true, Reads: 1, Limits: healthtest.Lenient()}
 	report, _ := health.Check(t.Context(), healthtest.Access(), []string{"http://" + healthtest.StartBalancer(t, endpoints)}, opts)

@@ -229,7 +229,7 @@ func TestTheObjectHasMetadataAboutItsOrigin(t *testing.T) {
 // etcd-io/etcd#11695: several endpoints are accepted, even if one of them is dead.
 func TestSeveralEndpointsAreAccepted(t *testing.T) {
 	t.Parallel()
-	c := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Calm})
+	c := etcdtest.Start(t, embedded.Options{Members: 3})
 	write(t, c.Endpoints()[0], 3)
 	repo := store.NewFolder(t.TempDir())
 	endpoints := append([]string{"http://127.0.0.1:1"}, c.Endpoints()...)

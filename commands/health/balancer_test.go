@@ -57,7 +57,7 @@ func TestAMemberIsDefragmentedOverTheConnectionThatHasIdentifiedIt(t *testing.T)
 
 func TestDefragReportsTheSizesOfTheMemberThatItHasDefragmented(t *testing.T) {
 	t.Parallel()
-	endpoints := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Calm}).Endpoints()
+	endpoints := etcdtest.Start(t, embedded.Options{Members: 3}).Endpoints()
 	client := etcdtest.Client(t, endpoints...)
 	etcdtest.Fill(t, client, "k/", 200, 10_000)
 	deleted, err := client.Delete(t.Context(), "k/", clientv3.WithPrefix())

@@ -23,7 +23,7 @@ import (
 
 func TestALeaderHandsOverBeforeItIsRemoved(t *testing.T) {
 	t.Parallel()
-	cluster := healthtest.Start(t, 3, etcdtest.Calm)
+	cluster := healthtest.Start(t, 3, nil)
 	leader := fmt.Sprint("m", healthtest.Leader(t, cluster)+1)
 	remove := []string{"member", "remove", leader, "--yes", "--endpoints", strings.Join(cluster.Endpoints(), ",")}
 	if code, out, errs := clitest.Kit(t, append(remove, "--dry-run")...); code != 0 || !strings.Contains(out, "hands over its leadership") {

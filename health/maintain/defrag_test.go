@@ -13,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
-	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
@@ -69,7 +68,7 @@ func fragment(t *testing.T, client *clientv3.Client) {
 // after leadership has moved to a finished member (etcd-io/etcd#15477, ahrtr/etcd-defrag#58).
 func TestDefragTakesFollowersFirstAndLeaderLast(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, etcdtest.Calm)
+	servers := healthtest.Start(t, 3, nil)
 	client := healthtest.Connect(t, servers.Endpoints()...)
 	fragment(t, client)
 	leads := servers.Members[healthtest.Leader(t, servers)]
@@ -238,7 +237,7 @@ func TestASuspendedRunThatLostTheLockChangesNothing(t *testing.T) {
 // A check that defragments all members leaves the leader as it was.
 func TestKeepLeader(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, etcdtest.Calm)
+	servers := healthtest.Start(t, 3, nil)
 	leader := servers.Members[healthtest.Leader(t, servers)].ID()
 	tools := toolsFor(t, servers)
 	err := maintain.KeepLeader(t.Context(), tools, servers.Endpoints(), func() error {

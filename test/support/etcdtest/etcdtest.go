@@ -26,8 +26,15 @@ import (
 // wait bounds everything that a healthy machine does within seconds.
 const wait = 90 * time.Second
 
-// Start starts an embedded cluster that ends with the test. Its passwords are
-// cheap to check: a login waits for no processor. A test that has failed shows their last warnings.
+// The timers of a calm cluster, in milliseconds. With etcd's election timeout of a second, a busy machine causes
+// elections that no test has planned.
+const (
+	calmHeartbeat = 500
+	calmElection  = 5000
+)
+
+// Start starts an embedded cluster that ends with the test. Several members are calm, unless they are configured with
+// [Elections]. Passwords are cheap to check. A test that has failed shows the last warnings of the members.
 func Start(t testing.TB, opts embedded.Options) *embedded.Cluster {
 	t.Helper()
 	need.FirstTier(t)
@@ -36,6 +43,9 @@ func Start(t testing.TB, opts embedded.Options) *embedded.Cluster {
 	configure := opts.Configure
 	opts.Configure = func(i int, cfg *embed.Config) {
 		cfg.BcryptCost = uint(bcrypt.MinCost)
+		if opts.Members > 1 {
+			cfg.TickMs, cfg.ElectionMs = calmHeartbeat, calmElection
+		}
 		if configure != nil {
 			configure(i, cfg)
 		}
@@ -145,9 +155,12 @@ func TLS(t testing.TB, ca *certs.CA, clientCerts bool) func(int, *embed.Config) 
 	}
 }
 
-// Calm gives the members of an embedded cluster a long election timeout. With etcd's second,
-// a busy machine has elections of its own accord, which tests of leaders cannot use.
-func Calm(_ int, cfg *embed.Config) { cfg.TickMs, cfg.ElectionMs = 500, 5000 }
+// Elections gives an embedded cluster etcd's default timers, for a test that stops a member or needs an election.
+// Such a test must also pass if the leader changes at any other time.
+func Elections(_ int, cfg *embed.Config) {
+	defaults := embed.NewConfig()
+	cfg.TickMs, cfg.ElectionMs = defaults.TickMs, defaults.ElectionMs
+}
 
 // Until polls the condition until it holds, and fails the test if it does not
 // within a generous time. It says what was waited for.

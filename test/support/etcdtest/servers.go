@@ -27,8 +27,10 @@ import (
 type ServerOptions struct {
 	Program reference.Program // "" means reference.Etcd37
 	Members int               // 0 means 1
-	// Grows says that others will join a single member. It then keeps etcd's default timers.
+	// Grows says that others will join a single member. It then has the timers of several members.
 	Grows bool
+	// Elections gives several members etcd's default timers, as [Elections] does. Without it, they are calm.
+	Elections bool
 
 	CA          *certs.CA // if set, clients are served over TLS
 	ClientCerts bool      // and must show a certificate of CA
@@ -298,8 +300,11 @@ func (s *Servers) argsOf(t testing.TB, m *Server) []string {
 	if i := slices.Index(s.Members, m); i < len(s.opts.Advertise) {
 		args = append(args, "--advertise-client-urls", s.opts.Advertise[i])
 	}
-	if s.opts.staysAlone() { // the flags of the test come later, and win
+	switch { // the flags of the test come later, and win
+	case s.opts.staysAlone():
 		args = append(args, "--heartbeat-interval=10", "--election-timeout=100")
+	case !s.opts.Elections:
+		args = append(args, fmt.Sprint("--heartbeat-interval=", calmHeartbeat), fmt.Sprint("--election-timeout=", calmElection))
 	}
 	if m.WALDir != "" {
 		args = append(args, "--wal-dir", m.WALDir)
