@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # by the workflow of a release
 
 permissions:
   contents: read
@@ -19,7 +20,7 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
-        stage: [check, test, long, nodes, race]
+        stage: [check, test, compat, long, nodes, race, cross, vuln]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:

@@ -39,7 +39,7 @@ jobs:
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends stress-ng
       - run: make test-stress RUNS=3
 
-  race:
+  race: # both tiers, with the check of unsafe pointers
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -49,19 +49,7 @@ jobs:
       - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
         with:
           go-version-file: go.mod
-      - run: make test-race
-
-  cross:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
-        with:
-          go-version-file: go.mod
-      - run: make cross
+      - run: make test-race RACEFLAGS='-run .'
 
   seeds: # each night has other seeds; the output says how to repeat them
     runs-on: ubuntu-24.04

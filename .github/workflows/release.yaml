@@ -12,6 +12,24 @@ env:
   GORELEASER_CURRENT_TAG: ${{ github.ref_name }} # otherwise v1.2.3-rc.1 wins if it is the same commit as v1.2.3
 
 jobs:
+  ci: # all stages of .ci/run full
+    uses: ./.github/workflows/ci.yaml
+
+  nodes:
+    # GitHub's runners skip this stage, because they lack root on Debian 12, cgroup v1 and micromamba. Here that is a failure.
+    runs-on: ${{ vars.NODES_RUNNER || 'ubuntu-24.04' }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: test/nodes/prepare
+      - run: .ci/run nodes
+
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
@@ -31,14 +49,12 @@ jobs:
         run: |
           latest=$(tools/is-latest "$GITHUB_REF_NAME")
           echo "latest=$latest" >>"$GITHUB_OUTPUT"
-      - run: make test-all test-long compat cross vuln # CI does not run for tags
-      - run: go clean -cache -modcache # root fills its own caches, and the disk of a runner is small
       # Without root, the checks that need namespaces are skipped.
       - run: sudo cp -r . /root/etcdkit
       - run: sudo -H env PATH="$PATH" make -C /root/etcdkit release-check
 
   release:
-    needs: check
+    needs: [ci, nodes, check]
     environment: release # keeps the secrets from the workflows of branches
     runs-on: ubuntu-24.04
     timeout-minutes: 120

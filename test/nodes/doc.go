@@ -6,7 +6,7 @@
 // in testdata/minikube for crictl and sudo.
 //
 // In an incident, a test causes the fault, and an operator (follower_test.go) follows the steps of health without knowing it.
-// CI has time for only ten scenarios. INCIDENTS=all runs the others too, and VERBOSE=1 shows every command.
+// The stage nodes of .ci/run has ten scenarios. INCIDENTS=all runs the others too, and VERBOSE=1 shows every command.
 //
 // The script prepare downloads the programs, and rig runs the machines. The scenarios share one cluster; after one that
 // fails or destroys it, it returns to its first state. To keep it between runs, name a folder for it:
