@@ -2,7 +2,7 @@ version: "2"
 
 run:
   build-tags: [full, bench, compat, nodes, picture] # lint what plain `go test` does not build, too
-  timeout: 60m # in CI, it gets only the CPU time that the tests leave
+  timeout: 60m # with empty caches, it compiles all dependencies first
 
 linters:
   default: standard
@@ -139,7 +139,7 @@ linters:
         text: the judging asks nobody
       # Existing keys are X25519, and by default so are new ones: the age of Debian 12 cannot read a backup for a post-quantum key.
       - linters: [staticcheck]
-        text: 'SA1019: filippo\.io/age\.(GenerateX25519Identity|ParseRecipients) '
+        text: 'SA1019: filippo\.io/age\.(GenerateX25519Identity|ParseX25519Recipient) '
       - path: example_test\.go$ # they spell out the names that later releases must keep
         linters: [modernize]
         text: embedlit

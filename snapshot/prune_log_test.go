@@ -184,7 +184,7 @@ func (l *logged) saveKind(kind, recipient string) *repository.Manifest {
 		opts.Base = changelog.LaterBase
 	}
 	if strings.Contains(kind, "e") {
-		opts.Recipients, err = age.ParseRecipients(strings.NewReader(recipient))
+		opts.Recipients, err = repository.ParseRecipients([]byte(recipient))
 	}
 	if strings.Contains(kind, "s") {
 		var key minisign.PrivateKey

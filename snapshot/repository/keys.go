@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,9 +17,29 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/codec"
 )
 
-// ParseRecipients parses age recipients, one per line.
-func ParseRecipients(raw []byte) ([]age.Recipient, error) {
-	return age.ParseRecipients(bytes.NewReader(text.Trimmed(raw)))
+// ParseRecipients parses age recipients of both kinds, one per line. It skips comments.
+func ParseRecipients(raw []byte) (all []age.Recipient, err error) {
+	for i, line := range strings.Split(string(text.Trimmed(raw)), "\n") {
+		var recipient age.Recipient
+		switch {
+		case line == "" || line[0] == '#':
+			continue
+		case strings.HasPrefix(line, "age1pq1"):
+			recipient, err = age.ParseHybridRecipient(line)
+		case strings.HasPrefix(line, "age1"):
+			recipient, err = age.ParseX25519Recipient(line)
+		default: // the line may be a secret, and age's parsers would quote it
+			err = errors.New("unknown recipient type")
+		}
+		if err != nil {
+			return nil, fmt.Errorf("error at line %d: %w", i+1, err)
+		}
+		all = append(all, recipient)
+	}
+	if len(all) == 0 {
+		return nil, errors.New("no recipients found")
+	}
+	return all, nil
 }
 
 // KeyKind is a kind of age key.
