@@ -250,7 +250,8 @@ func (s *Azure) ListAfter(ctx context.Context, prefix, after string) ([]Object, 
 	below, marker := s.location.Prefix+prefix, ""
 	_, pages := followPages(ctx)
 	for more := true; more; more = marker != "" {
-		req, opts := request{"list", "list", prefix}, container.ListBlobsFlatOptions{Prefix: &below}
+		req := request{"list", "list", prefix}
+		opts := container.ListBlobsFlatOptions{Prefix: &below, ResponseFormat: container.StorageResponseFormatXML} // the default may become Arrow
 		if marker != "" {
 			opts.Marker = &marker
 		}
