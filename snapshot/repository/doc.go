@@ -1,4 +1,4 @@
-// Package repository reads the backups in a folder or an S3 bucket.
+// Package repository reads the backups in a directory, an S3 bucket or a container of Azure Blob Storage.
 //
 // A repository contains for each backup:
 //
