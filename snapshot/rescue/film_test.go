@@ -64,6 +64,9 @@ type savedBackup struct {
 // newCluster starts an empty cluster with a ledger.
 func newCluster(t *testing.T, k kind, seed int) *film {
 	c := &cluster{kind: k, t: t, dir: t.TempDir(), random: rand.New(rand.NewPCG(uint64(seed), uint64(short(k.name)[0])))}
+	if k.members > 1 {
+		c.flags = calmTimers
+	}
 	c.running, c.root = make([]*process.Process, k.members), make([]*clientv3.Client, k.members)
 	for range k.members {
 		c.clients, c.peers = append(c.clients, porttest.Reserve(t)), append(c.peers, "http://"+porttest.Reserve(t))

@@ -348,7 +348,7 @@ func boot(t *testing.T, program, snapshot string) state {
 	dir, client, peer := t.TempDir(), porttest.Reserve(t), "http://"+porttest.Reserve(t)
 	flags := []string{"--data-dir", filepath.Join(dir, "data"), "--initial-cluster", "default=" + peer, "--initial-advertise-peer-urls", peer}
 	etcdutlRestore(t, snapshot, flags...)
-	p := startEtcd(t, program, dir, client, peer, append(flags, "--heartbeat-interval", "2", "--election-timeout", "10"))
+	p := startEtcd(t, program, dir, client, peer, append(flags, singleTimers...))
 	defer p.Kill()
 	return stateOf(t.Context(), t, connect(t, p, client, "root"), nil)
 }

@@ -184,7 +184,7 @@ func (r *recording) image(stored recordedImage) image {
 func (f *film) afterStart(t *testing.T, member int, m image) image {
 	start := func() image {
 		dir := m.write(t, t.TempDir())
-		f.tryToStart(t, member, dir)
+		f.tryToStart(t, member, dir, 5*time.Second)
 		return imageOf(t, dir)
 	}
 	if *filmsIn == "" {
@@ -199,8 +199,9 @@ func (f *film) afterStart(t *testing.T, member int, m image) image {
 	return r.image(r.Image)
 }
 
-// tryToStart runs etcd until it fails, has applied its WAL, or hangs. Any moment of its end is a possible accident.
-func (f *film) tryToStart(t *testing.T, member int, dataDir string) {
+// tryToStart runs etcd until it fails, has applied its WAL, or reaches the time limit. Any moment of its end is a possible accident.
+func (f *film) tryToStart(t *testing.T, member int, dataDir string, limit time.Duration) {
+	const pause = 50 * time.Millisecond
 	flags := append(f.memberFlags(member), "--data-dir", dataDir, "--backend-batch-interval", "5ms", "--heartbeat-interval", "10", "--election-timeout", "50")
 	for other, url := range f.peers {
 		if other != member {
@@ -210,11 +211,11 @@ func (f *film) tryToStart(t *testing.T, member int, dataDir string) {
 	p := startEtcd(t, f.etcd, t.TempDir(), porttest.Reserve(t), "http://"+porttest.Reserve(t), flags)
 	defer p.Kill()
 	hasRun := regexp.MustCompile(`starting a new election|became leader`)
-	for rounds := 100; rounds > 0; rounds-- {
+	for rounds := int(limit / pause); rounds > 0; rounds-- {
 		select {
 		case <-p.Done():
 			return
-		case <-time.After(50 * time.Millisecond):
+		case <-time.After(pause):
 		}
 		if hasRun.MatchString(p.Log()) {
 			rounds = min(rounds, 3)

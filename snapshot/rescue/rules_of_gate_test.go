@@ -62,9 +62,9 @@ func TestRulesOfPermissions(t *testing.T) {
 				for _, name := range []string{"root", "pods"} {
 					must(root.RoleAdd(ctx, name))(s.test)
 				}
-				for user, role := range map[string]string{"root": "root", "admin": "root", "pods": "pods"} {
-					must(root.UserAdd(ctx, user, "password"))(s.test)
-					must(root.UserGrantRole(ctx, user, role))(s.test)
+				for _, user := range []struct{ name, role string }{{"root", "root"}, {"admin", "root"}, {"pods", "pods"}} {
+					must(root.UserAdd(ctx, user.name, "password"))(s.test)
+					must(root.UserGrantRole(ctx, user.name, user.role))(s.test)
 				}
 				allow(s, "/pods/", clientv3.PermissionType(clientv3.PermReadWrite))
 				allow(s, "/nodes/", clientv3.PermissionType(clientv3.PermRead))

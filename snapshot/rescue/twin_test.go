@@ -188,11 +188,18 @@ func (c *cluster) memberFlags(member int) []string {
 	return []string{"--name", fmt.Sprint("m", member), "--data-dir", c.dataDir(member), "--initial-cluster", strings.Join(all, ","), "--initial-advertise-peer-urls", c.peers[member]}
 }
 
+var (
+	// singleTimers shorten the start of a single member, which cannot lose its leadership.
+	singleTimers = []string{"--heartbeat-interval", "10", "--election-timeout", "100"}
+	// calmTimers keep a busy machine from causing elections. A twin needs elections, and has etcd's default timers.
+	calmTimers = []string{"--heartbeat-interval", "500", "--election-timeout", "5000"}
+)
+
 // start starts a member that commits its database after some writes and never by time, so its files can be copied between two requests.
 func (c *cluster) start(member int) {
 	flags := append(c.memberFlags(member), "--backend-batch-interval", "1h", "--backend-batch-limit", "9", "--snapshot-count", "60")
 	if c.members == 1 {
-		flags = append(flags, "--heartbeat-interval", "2", "--election-timeout", "10")
+		flags = append(flags, singleTimers...)
 	}
 	c.running[member] = startEtcd(c.t, c.etcd, c.dir, c.clients[member], c.peers[member], append(flags, c.flags...))
 }

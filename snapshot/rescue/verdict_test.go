@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -182,7 +183,7 @@ func TestDamageThatLooksWhole(t *testing.T) {
 	t.Run("a backup was copied over the database", func(t *testing.T) {
 		dir := damaged(func([]byte) []byte { return f.recent })
 		f.expect(t, rescue.Complete, dir)
-		f.tryToStart(t, 0, dir)
+		f.tryToStart(t, 0, dir, 5*time.Minute)
 		if r := f.expect(t, rescue.Complete, dir); !strings.Contains(fmt.Sprint(r.Damage), "a backup was copied over") {
 			t.Errorf("the damage is %q", r.Damage)
 		}
