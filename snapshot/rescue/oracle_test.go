@@ -24,12 +24,12 @@ type judge struct {
 	end    int64 // the last revision before the accident
 	counts map[string]int
 
-	boots          bool              // upstream's etcd reads the result, and not only bbolt
-	checksSettings bool              // the film knows each lease, and whether authentication is on
-	hasStarted     bool              // etcd has run after the accident, and may have stored a value at another revision
-	hasStaleBlocks bool              // the sources have blocks of different times
-	mayBeRefused   map[string]bool   // sources from which the rescue need not take anything
-	read           map[string]traces // by source; nil if the sources may change
+	boots          bool               // upstream's etcd reads the result, and not only bbolt
+	checksSettings bool               // the film knows each lease, and whether authentication is on
+	hasStarted     bool               // etcd has run after the accident, and may have stored a value at another revision
+	mixtures       map[string]mixture // by source, if the sources have blocks of different times
+	mayBeRefused   map[string]bool    // sources from which the rescue need not take anything
+	read           map[string]traces  // by source; nil if the sources may change
 }
 
 // outcome is the result of a rescue.
@@ -211,7 +211,7 @@ func (j judge) untruth(revision int64, c content, paths ...string) string {
 		isRevoked := slices.ContainsFunc(j.leaseLog, func(set leaseSet) bool {
 			return revision < set.Revision && set.Revision <= accident && !slices.Contains(set.IDs, id)
 		})
-		if !j.hasStaleBlocks || !isRevoked || isUsed {
+		if len(j.mixtures) == 0 || !isRevoked || isUsed {
 			return false
 		}
 		tr := j.traces(paths)
@@ -237,23 +237,49 @@ func (j judge) untruth(revision int64, c content, paths ...string) string {
 // withoutStaleBlocks corrects the values that differ only by a stale block. Pages have no checksum, so nothing shows such a block
 // unless the WAL has the same write.
 func (j judge) withoutStaleBlocks(revision int64, keys map[string]*mvccpb.KeyValue, paths []string) map[string]*mvccpb.KeyValue {
-	if !j.hasStaleBlocks {
-		return keys
-	}
-	const sector = 512
 	keys = maps.Clone(keys)
 	for key, want := range j.stateAt(revision).keys {
 		got := keys[key]
-		if got.GetModRevision() != want.ModRevision || len(got.Value) != len(want.Value) || len(want.Value) <= sector {
+		if got.GetModRevision() != want.ModRevision || bytes.Equal(got.Value, want.Value) {
 			continue
 		}
-		if !j.traces(paths).inWAL[j.entries[want.ModRevision]] {
-			corrected := proto.CloneOf(got)
-			corrected.Value = want.Value
-			keys[key] = corrected
+		isTorn := slices.ContainsFunc(paths, func(path string) bool { return j.mixtures[path].explains(got.Value, want) })
+		if isTorn && !j.traces(paths).inWAL[j.entries[want.ModRevision]] {
+			keys[key] = proto.CloneOf(got)
+			keys[key].Value = want.Value
 		}
 	}
 	return keys
+}
+
+// mixture is a database with blocks of different times, before any start of etcd has moved its records.
+type mixture struct {
+	db       blocks
+	versions []blocks // the file of the same member at each of these times
+}
+
+// explains reports whether the mixture has a wrong value in the record of a write, and whether each wrong block of that
+// value is what the member had at the same offset at another time. A wrong byte that is zero is never explained.
+func (m mixture) explains(value []byte, want *mvccpb.KeyValue) (isExplained bool) {
+	if len(value) != len(want.Value) {
+		return false
+	}
+	db := m.db.bytes()
+	eachStored(db, func(r storedRecord) {
+		if r.change != (change{string(want.Key), want.ModRevision}) || !bytes.Equal(r.value, value) {
+			return
+		}
+		begin := r.valueAt + bytes.Index(db[r.valueAt:], value)
+		for i, b := range value {
+			page := (begin + i) / pageSize
+			hadBlock := func(version blocks) bool { return version.at(page) == m.db.at(page) }
+			if b != want.Value[i] && (b == 0 || !slices.ContainsFunc(m.versions, hadBlock)) {
+				return
+			}
+		}
+		isExplained = true
+	})
+	return isExplained
 }
 
 // revisionsWith returns the revisions at which a grant or a revocation has left exactly these leases.

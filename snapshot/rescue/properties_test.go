@@ -32,9 +32,12 @@ func newInquest(c *scene, counts map[string]int) *inquest {
 	q := &inquest{scene: c, outcomes: map[string]outcome{}}
 	q.judge = judge{
 		film: c.film, t: c.t, end: c.moment.revision, counts: counts,
-		checksSettings: true, hasStarted: c.starts, hasStaleBlocks: c.hasStaleBlocks, mayBeRefused: map[string]bool{}, read: map[string]traces{},
+		checksSettings: true, hasStarted: c.starts, mixtures: map[string]mixture{}, mayBeRefused: map[string]bool{}, read: map[string]traces{},
 	}
 	q.dirs, q.others = c.write(c.t.TempDir())
+	for member, m := range c.mixtures {
+		q.mixtures[q.dirs[slices.Index(c.sequence, member)]] = m
+	}
 	for i, f := range c.further {
 		lacksItsWAL := f.Name == restoredBackup && !c.hasWholeWAL // only the WAL shows that this is the backup that was restored
 		q.mayBeRefused[q.others[i]] = f.MayBeRefused || lacksItsWAL

@@ -89,15 +89,15 @@ type scene struct {
 	sequence []int // the members in the order in which they are given
 	dirs     []image
 	further  []further
-	starts   bool // etcd starts with each damaged directory
+	mixtures map[int]mixture // by member, if the files have blocks of different times
+	starts   bool            // etcd starts with each damaged directory
 
-	want           rescue.Result // the worst right result, from the directories of all members
-	isUndamaged    bool
-	isTrue         bool // each database and its WAL lead to the true state, so the judge must not refute them
-	hasWholeWAL    bool // so a backup that it reaches makes the result complete
-	hasAllKeys     bool // the directories of all members together show each key
-	mayLoseEnd     bool // the last writes may have vanished without a trace
-	hasStaleBlocks bool // the files have blocks of different times
+	want        rescue.Result // the worst right result, from the directories of all members
+	isUndamaged bool
+	isTrue      bool // each database and its WAL lead to the true state, so the judge must not refute them
+	hasWholeWAL bool // so a backup that it reaches makes the result complete
+	hasAllKeys  bool // the directories of all members together show each key
+	mayLoseEnd  bool // the last writes may have vanished without a trace
 	// hasTrueLeaves means that each leaf is from this cluster and from before the accident. If its neighbors lack a
 	// record, a compaction has removed it.
 	hasTrueLeaves bool
@@ -281,13 +281,17 @@ func diverge(c *scene) {
 func mix(combine func(*rand.Rand, []image) image) func(*scene) {
 	return func(c *scene) {
 		c.mayLoseEnd = true
-		c.hasStaleBlocks = true
+		c.mixtures = map[int]mixture{}
 		c.strikeAll(func(member int, _ image) image {
 			var images []image
+			var versions []blocks
 			for _, each := range c.frames[c.at-1-c.random.IntN(min(19, c.at)) : c.at+1] {
 				images = append(images, each.images[member])
+				versions = append(versions, each.images[member][database])
 			}
-			return combine(c.random, images)
+			mixed := combine(c.random, images)
+			c.mixtures[member] = mixture{mixed[database], versions}
+			return mixed
 		})
 	}
 }
