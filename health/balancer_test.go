@@ -26,7 +26,7 @@ func TestLongAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{
-		Program: reference.Etcd35, Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
+		Program: reference.Etcd35, Members: 3, Elections: true, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
 	})
 	endpoints, opts := []string{"http://" + healthtest.StartBalancer(t, servers.Endpoints())}, cluster.Options{Timeout: 5 * time.Second, Reads: 2, Limits: healthtest.Lenient()}
 	access, known := live.Supervised(t.Context(), healthtest.Access(), 300*time.Millisecond, opts.Timeout), []cluster.Member(nil) // as in top
@@ -60,7 +60,7 @@ func TestLongAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 func TestAMemberThatIsCutOffBehindALoadBalancerIsReported(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{
-		Members: 3, PeerProxies: true, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
+		Members: 3, Elections: true, PeerProxies: true, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
 	})
 	order := servers.Endpoints()
 	servers.Members[2].CutPeers()
@@ -76,7 +76,7 @@ func TestAMemberThatIsCutOffBehindALoadBalancerIsReported(t *testing.T) {
 // The first connections all reach one member, so the load balancer is noticed only later in the check.
 func TestALoadBalancerThatIsNoticedLateHidesNoMember(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	members, opts := servers.Endpoints(), cluster.Options{Reads: 1, Limits: healthtest.Lenient()}
 	servers.Members[2].Kill()
 	etcdtest.Until(t, "a degraded cluster", func(context.Context) bool {

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster/ask"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/verdict"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
@@ -44,7 +45,7 @@ func TestCheckSeesEveryMemberFromOneEndpoint(t *testing.T) {
 
 func TestCheckAsMembersDie(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	opts := cluster.Options{Timeout: 2 * time.Second, Reads: 1}
 	servers.Members[0].Stop()
 	healthtest.Poll(t, "degraded with one member dead", func() (bool, any) {
@@ -76,7 +77,7 @@ func (c listedClient) MemberList(ctx context.Context, opts ...clientv3.OpOption)
 
 func TestCheckShowsTheLeaderThatWasElectedWhileItWaited(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	access, opts := healthtest.Access(), cluster.Options{Limits: healthtest.Lenient(), Timeout: 30 * time.Second}
 	before := healthtest.Healthy(t, access, servers.Endpoints(), opts)
 	old := before.Members[slices.IndexFunc(before.Members, func(m cluster.Member) bool { return m.Name == before.Cluster.Leader })]
@@ -112,7 +113,7 @@ func TestCheckNoticesAQuorumThatIsLostAfterTheReads(t *testing.T) {
 	for _, first := range []string{"the leader", "a follower", "no member"} {
 		t.Run(first+" is silent from the start", func(t *testing.T) {
 			t.Parallel()
-			servers := healthtest.Start(t, 3, nil)
+			servers := healthtest.Start(t, 3, etcdtest.Elections)
 			silent := healthtest.Leader(t, servers)
 			if first == "a follower" {
 				silent = (silent + 1) % 3
@@ -154,7 +155,7 @@ func TestCheckNoticesAQuorumThatIsLostAfterTheReads(t *testing.T) {
 
 func TestCheckNoticesAQuorumThatIsLostWhileItHashes(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	endpoints, access := servers.Endpoints(), healthtest.Access()
 	o := &outage{}
 	o.begin = sync.OnceFunc(func() {

@@ -26,7 +26,7 @@ func revision(ctx context.Context, t *testing.T, m *embedded.Member) int64 {
 
 // A partitioned follower answers its clients, and serves an outdated snapshot.
 func TestAPartitionedFollowerIsNotSelected(t *testing.T) {
-	c := etcdtest.Start(t, embedded.Options{Members: 3})
+	c := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Elections})
 	write(t, c.Endpoints()[0], 5)
 	lead, err := etcdtest.Client(t, c.Endpoints()[0]).Status(t.Context(), c.Endpoints()[0])
 	if err != nil {

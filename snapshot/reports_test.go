@@ -173,7 +173,7 @@ func TestAMissingDeletePermissionIsReported(t *testing.T) {
 // A member without quorum still serves snapshots, which may be old.
 func TestABackupWithoutQuorumIsNeverGood(t *testing.T) {
 	t.Parallel()
-	c := etcdtest.Start(t, embedded.Options{Members: 3})
+	c := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Elections})
 	write(t, c.Endpoints()[0], 5)
 	repo := store.NewFolder(t.TempDir())
 	good, err := snapshot.Save(t.Context(), source(c.Endpoints()...), repo, snapshot.SaveOptions{})

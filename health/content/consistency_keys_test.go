@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
@@ -48,7 +49,7 @@ func stored(t *testing.T, endpoint string) {
 // One member has an additional revision. At the newest common revision, the data is equal.
 func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	healthtest.Put(t, healthtest.Connect(t, servers.Endpoints()...), "a", "1")
 	stored(t, servers.Members[1].Endpoint())
 	servers.Members[1].Stop()
@@ -76,7 +77,7 @@ func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 // A different lease or create revision makes a key differ.
 func TestConsistencyComparesWholeKeys(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	healthtest.Put(t, healthtest.Connect(t, servers.Endpoints()...), "leased", "v")
 	stored(t, servers.Members[2].Endpoint())
 	servers.Members[2].Stop()

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/verdict"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
@@ -65,7 +66,7 @@ func updateKeys(t *testing.T, dataDir string, change func(revisions *bolt.Bucket
 
 func TestConsistencyFindsTheKeysThatDiffer(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	client := healthtest.Connect(t, servers.Endpoints()...)
 	for i := range 300 {
 		healthtest.Put(t, client, fmt.Sprintf("key/%03d", i), strings.Repeat("v", 100))

@@ -128,7 +128,7 @@ func checkMeasured(t *testing.T, programs ...reference.Program) {
 func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Patience: 200 * time.Millisecond, Options: cluster.Options{
 		Timeout: time.Hour, Sample: 10 * time.Millisecond, Limits: healthtest.Lenient(),
 	}}
@@ -312,7 +312,7 @@ func TestLongVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 }
 
 func loseTheVoter(t *testing.T, killing func(ask.Client, func()) ask.Client) {
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true, Elections: true})
 	voter, learner := servers.Members[0], servers.Join(t)
 	if _, err := etcdtest.Client(t, voter.Endpoint).MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
 		t.Fatal(err)
@@ -348,7 +348,7 @@ func loseTheVoter(t *testing.T, killing func(ask.Client, func()) ask.Client) {
 func TestLongAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	first := servers.Endpoints()[0]
 	alias := strings.Replace(first, "127.0.0.1", "localhost", 1)
 	m := &live.Monitor{Access: healthtest.Access(), Endpoints: []string{alias}, Options: cluster.Options{Timeout: 3 * time.Second}}

@@ -48,7 +48,7 @@ func TestLongAUserWhoMayNotReadSeesThatDataWasLost(t *testing.T) {
 // The monitor is started without quorum, so no read ever returns the revision that is lost.
 func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
 	healthtest.Put(t, healthtest.Connect(t, servers.Members[0].Endpoint), "a", "1")
 	servers.Members[1].Kill()
 	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: cluster.Options{Timeout: 2 * time.Second}}

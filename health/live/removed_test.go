@@ -12,7 +12,7 @@ import (
 // The commands that a live view offers must then use other endpoints than the given one.
 func TestACheckKnowsThatTheGivenMemberHasLeft(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	given, other := servers.Endpoints()[0], servers.Endpoints()[1]
 	m := &live.Monitor{Access: healthtest.Access(), Endpoints: []string{given}}
 	awaitAnswers(t, m, 3)

@@ -122,7 +122,7 @@ func benchTools(b *testing.B, servers *etcdtest.Servers) maintain.Tools {
 // BenchmarkStall shows the longest stall of writers on each endpoint while all
 // members are defragmented, by etcdctl defrag --cluster and by defrag-all.
 func BenchmarkStall(b *testing.B) {
-	servers := etcdtest.StartServers(b, etcdtest.ServerOptions{Members: 3, Flags: []string{"--quota-backend-bytes=4294967296"}})
+	servers := etcdtest.StartServers(b, etcdtest.ServerOptions{Members: 3, Elections: true, Flags: []string{"--quota-backend-bytes=4294967296"}})
 	client := etcdtest.Client(b, servers.Endpoints()...)
 	etcdtest.Fill(b, client, "fill/", benchMegabytes*128, 8<<10) // 100 of these are one request
 	tools := benchTools(b, servers)
@@ -233,7 +233,7 @@ func BenchmarkHealth(b *testing.B) {
 // by us, and taken over after the leader was killed.
 func BenchmarkHandover(b *testing.B) {
 	const moves = 10
-	servers := etcdtest.StartServers(b, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(b, etcdtest.ServerOptions{Members: 3, Elections: true})
 	tools := benchTools(b, servers)
 	var lines []string
 	alternatives := map[string]func() (gone string){

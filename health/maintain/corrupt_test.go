@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/porttest"
@@ -27,7 +28,7 @@ import (
 func TestLongReplaceOfACorruptMember(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	endpoints := servers.Endpoints()
 	client := healthtest.Connect(t, endpoints[1:]...)
 	id := servers.Members[0].ID()
@@ -77,7 +78,7 @@ func TestLongReplaceOfACorruptMember(t *testing.T) {
 func TestLongReplaceWhileTheQuotaIsUsedUp(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	endpoints := servers.Endpoints()
 	client := healthtest.Connect(t, endpoints[1:]...)
 	id := servers.Members[0].ID()

@@ -189,7 +189,7 @@ func TestAMemberThatDiesBeforeItsTurnStopsTheRun(t *testing.T) {
 		if first && s.Action == "defrag" {
 			first = false
 			for _, m := range servers.Members {
-				if m.Name() != s.Member {
+				if m.Name() != s.Member && !m.IsLeader() {
 					m.Stop()
 					return
 				}

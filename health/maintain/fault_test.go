@@ -77,7 +77,7 @@ func TestAMemberKilledDuringItsDefragmentation(t *testing.T) {
 }
 
 func TestTheLeaderKilledWhileLeadershipMoves(t *testing.T) {
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	tools := serverTools(t, servers.Endpoints())
 	victim := ""
 	tools.Starting = func(action, member string) {
@@ -97,7 +97,7 @@ func TestTheLeaderKilledWhileLeadershipMoves(t *testing.T) {
 func TestAMemberThatHangs(t *testing.T) {
 	for name, when := range map[string]string{"before its turn": "gate", "during its turn": "defrag"} {
 		t.Run(name, func(t *testing.T) {
-			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 			large(t, servers.Endpoints(), 50)
 			tools := serverTools(t, servers.Endpoints())
 			victim := ""

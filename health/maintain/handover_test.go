@@ -47,7 +47,7 @@ func TestWritesThroughOtherMembersContinue(t *testing.T) {
 	)
 	for _, members := range []int{3, 5} {
 		t.Run(fmt.Sprint(members, " members"), func(t *testing.T) {
-			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: members})
+			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: members, Elections: true})
 			large(t, servers.Endpoints(), 30)
 			leads := leading(t, servers)
 			follower := servers.Members[(slices.Index(servers.Members, leads)+1)%members]

@@ -81,7 +81,7 @@ func (w *serverWorld) startAll() {
 	w.newest = versions[newer]
 	voters := []int{1, 2, 3, 3, 3, 4, 5}[w.IntN(7)]
 	w.servers = etcdtest.NewServers(w.t, etcdtest.ServerOptions{
-		Grows:   true,
+		Grows: true, Elections: true,
 		Program: versions[older], Members: voters, PeerProxies: true,
 		Flags: []string{"--strict-reconfig-check=false"}, // only the guards protect quorum
 	})

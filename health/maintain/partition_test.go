@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/health/verdict"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
@@ -18,7 +19,7 @@ import (
 // member may be defragmented meanwhile.
 func TestAPartitionedMemberStopsTheDefragmentation(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	leads := healthtest.Leader(t, servers)
 	alone := servers.Members[(leads+1)%3]
 	tools := toolsFor(t, servers)

@@ -40,7 +40,7 @@ func TestLongReplaceThroughTheMemberThatLeaves(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: tc.members})
+			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: tc.members, Elections: true})
 			old := servers.Members[0]
 			given := []string{old.Endpoint}
 			peer := old.PeerURL

@@ -16,7 +16,7 @@ import (
 func TestLongAReplacementThatThisHostCannotFinishIsRefused(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{Program: reference.Etcd37, Members: 3, Flags: []string{"--election-timeout=5000"}})
+	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{Program: reference.Etcd37, Members: 3})
 	local := servers.Members[0]
 	for _, s := range servers.Members {
 		s.AddFlags("--advertise-client-urls", local.Endpoint)

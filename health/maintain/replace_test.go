@@ -19,12 +19,13 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/porttest"
 )
 
-// join starts a member with the settings of a start command. It stops at the end of the test.
+// join starts a member with the settings of a start command, and with etcd's default timers. It stops at the end of the test.
 func join(t *testing.T, name, peerURL, command string) {
 	t.Helper()
 	cfg := embed.NewConfig()
@@ -76,7 +77,7 @@ type replaceCase struct {
 
 func (tc replaceCase) check(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	oldID := fmt.Sprintf("%016x", servers.Members[0].ID())
 	if tc.prepare != nil {
 		tc.prepare(servers)
@@ -151,7 +152,7 @@ func noteFinished(t *testing.T, c *embedded.Cluster) {
 // the new member is alive.
 func TestAFinishedReplacementDoesNotAffectAnother(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	noteFinished(t, servers)
 	dryRun := func(old string) (string, error) {
 		out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.ReplaceOptions{
@@ -180,7 +181,7 @@ func TestAFinishedReplacementDoesNotAffectAnother(t *testing.T) {
 func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	servers.Members[0].Stop()
 	healthtest.Leader(t, servers)
 	peer := "http://" + porttest.Reserve(t)
@@ -233,7 +234,7 @@ func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 
 func TestReplaceRefuses(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	opts := maintain.ReplaceOptions{Old: "m9", Name: "m4", PeerURLs: []string{"http://127.0.0.1:1"}}
 	if _, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts); !errors.Is(err, cluster.ErrNoMember) {
 		t.Errorf("an unknown member: %v, want ErrNoMember", err)

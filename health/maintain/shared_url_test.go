@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
@@ -23,6 +24,7 @@ func TestMembersThatAdvertiseOneURL(t *testing.T) {
 	t.Parallel()
 	var listen []string
 	servers := healthtest.Start(t, 3, func(i int, cfg *embed.Config) {
+		etcdtest.Elections(i, cfg)
 		listen = append(listen, cfg.ListenClientUrls[0].String())
 		if i > 0 {
 			cfg.AdvertiseClientUrls[0].Host = strings.TrimPrefix(listen[0], "http://")

@@ -259,6 +259,7 @@ func TestReaderNamesTheRevisionThatWasCompactedInMidStream(t *testing.T) {
 func TestReaderReadsALearner(t *testing.T) {
 	var joining *embed.Config
 	c := etcdtest.Start(t, embedded.Options{Members: 2, Configure: func(i int, cfg *embed.Config) {
+		etcdtest.Elections(i, cfg)
 		if i == 1 {
 			joining = cfg
 		}

@@ -44,7 +44,7 @@ func TestLongAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 func TestLongTheLockUsesOnlyMembersThatServe(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	r := newRig(t, 3)
+	r := newRigOf(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	var locking atomic.Pointer[clientv3.Client]
 	connect := r.Connect
 	r.Connect = func(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
@@ -79,7 +79,7 @@ func (r *rig) join(add func(context.Context, []string) (*clientv3.MemberAddRespo
 func TestLongAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	r := newRigOf(t, etcdtest.ServerOptions{Grows: true})
+	r := newRigOf(t, etcdtest.ServerOptions{Grows: true, Elections: true})
 	first := r.servers.Members[0]
 	active, stopActive := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

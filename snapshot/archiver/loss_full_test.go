@@ -19,7 +19,7 @@ func TestOnlySecondsAreLostWithTheCluster(t *testing.T) {
 		interval = 2 * time.Second
 		grace    = 5 * time.Second
 	)
-	r := newRig(t, proofMembers)
+	r := newRigOf(t, etcdtest.ServerOptions{Members: proofMembers, Elections: true})
 	var worst, sum time.Duration
 	for round := range rounds {
 		p := r.startProcess(intervalVariable + "=" + interval.String())

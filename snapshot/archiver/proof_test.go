@@ -28,7 +28,7 @@ import (
 func TestLongEveryRevisionSurvivesKills(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	r := newRig(t, proofMembers)
+	r := newRigOf(t, etcdtest.ServerOptions{Members: proofMembers, Elections: true})
 	p := &pair{rig: r}
 	defer p.explainFailure()
 	p.start()

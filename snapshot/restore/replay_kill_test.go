@@ -33,7 +33,7 @@ func killCases() []killCase {
 		return []killCase{{"three members", etcdtest.ServerOptions{Members: 3}, 1}}
 	}
 	return []killCase{
-		{"three members with default settings", etcdtest.ServerOptions{Members: 3, Fsync: true}, 50},
+		{"three members with default settings", etcdtest.ServerOptions{Members: 3, Elections: true, Fsync: true}, 50},
 		{"a slow backend", etcdtest.ServerOptions{Members: 3, Fsync: true, Flags: snapshottest.LazyBackend()}, 10},
 		{"a separate WAL directory", etcdtest.ServerOptions{Members: 3, Fsync: true, WALBeside: true}, 10},
 		{"3.5, three members", etcdtest.ServerOptions{Members: 3, Fsync: true, Program: reference.Etcd35}, 10},
@@ -190,7 +190,7 @@ func recoverFrom(t *testing.T, s *etcdtest.Servers, opts etcdtest.ServerOptions,
 	if best < 0 {
 		t.Fatalf("no directory to recover from: %+v", candidates)
 	}
-	to := etcdtest.NewServers(t, etcdtest.ServerOptions{Program: opts.Program, WALBeside: opts.WALBeside, Members: members})
+	to := etcdtest.NewServers(t, etcdtest.ServerOptions{Program: opts.Program, WALBeside: opts.WALBeside, Members: members, Elections: opts.Elections})
 	var r *restore.Restored
 	for i := range to.Members {
 		r = restoreDir(t, s.Members[best], to, i)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -22,7 +23,8 @@ func client(t *testing.T, endpoints ...string) *clientv3.Client {
 
 func TestThreeMembersServeOneKeyspaceAndLeaveNothingBehind(t *testing.T) {
 	need.FirstTier(t)
-	cluster, err := embedded.Start(t.Context(), embedded.Options{Members: 3})
+	calm := func(_ int, cfg *embed.Config) { cfg.TickMs, cfg.ElectionMs = 500, 5000 } // an election could lose the write
+	cluster, err := embedded.Start(t.Context(), embedded.Options{Members: 3, Configure: calm})
 	if err != nil {
 		t.Fatal(err)
 	}

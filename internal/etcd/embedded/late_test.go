@@ -45,7 +45,7 @@ func TestRequestsWhileAMemberStops(t *testing.T) {
 // not end the others. The test removes the leader, because a follower can be cut off before it learns of its removal.
 func TestLongRequestsWhileAMemberIsRemoved(t *testing.T) {
 	need.SecondTier(t)
-	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
+	cluster := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Elections})
 	leader := -1
 	etcdtest.Until(t, "a leader", func(context.Context) bool {
 		leader = slices.IndexFunc(cluster.Members, (*embedded.Member).IsLeader)

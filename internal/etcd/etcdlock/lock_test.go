@@ -15,7 +15,7 @@ import (
 // A client of several members can renew its lease through one of them, while its watch is on another one that is cut off.
 func TestAWaitingProcessGetsTheLockWhileAMemberIsCutOff(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, PeerProxies: true})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true, PeerProxies: true})
 	servers.Members[2].CutPeers()
 	client := etcdtest.Client(t, servers.Endpoints()[:2]...)
 	client.Watcher = etcdtest.Client(t, servers.Endpoints()[2]).Watcher
