@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/ed25519"
-	"crypto/rand"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
@@ -21,14 +21,11 @@ func gitlabToken() string { return "glpat" + "-" + "aB3dE6gH9jK2mN5pQ8sT" }
 // made returns an invented token with n letters and digits after prefix.
 func made(prefix string, n int) string { return prefix + strings.Repeat("aB3dE6gH9j", n)[:n] }
 
-// privateKey returns a new private key, because the rules parse it.
+// privateKey returns a real private key, because the rules parse it.
 func privateKey(t *testing.T) string {
 	t.Helper()
-	_, key, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	der, err := x509.MarshalPKCS8PrivateKey(key)
+	seed := sha256.Sum256([]byte(t.Name()))
+	der, err := x509.MarshalPKCS8PrivateKey(ed25519.NewKeyFromSeed(seed[:]))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,9 +1,9 @@
 package snapshot_test
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"syscall"
 	"testing"
@@ -40,7 +40,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 	client := etcdtest.Client(t, c.Endpoints()...)
 	for i := range 200 { // what does not compress
 		value := make([]byte, 1000)
-		_, _ = rand.Read(value)
+		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(value)
 		if _, err := client.Put(t.Context(), fmt.Sprintf("/random/%d", i), string(value)); err != nil {
 			t.Fatal(err)
 		}

@@ -2,10 +2,10 @@ package archiver_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
-	"uuid"
 
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -227,7 +227,8 @@ func TestUUIDsThatChangeAreNotAnotherHistory(t *testing.T) {
 	r.BaseEvery = time.Nanosecond
 	for range 2 {
 		for _, key := range []string{"a", "b", "c", "d"} {
-			_, err := r.client.Put(t.Context(), key, uuid.New().String())
+			id := fmt.Sprintf("%08x-0000-4000-8000-%012x", r.random.Uint32(), r.random.Uint64N(1<<48))
+			_, err := r.client.Put(t.Context(), key, id)
 			fail(t, err)
 		}
 		r.once()

@@ -1,8 +1,8 @@
 package codec_test
 
 import (
-	"crypto/rand"
 	"io"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -13,7 +13,7 @@ import (
 // Each block needs tables of its own. Random data is stored as it is, so the header shows the size of a block.
 func TestBlocksHaveTheLargestSize(t *testing.T) {
 	t.Parallel()
-	encoded, err := codec.Codec{Compression: "zstd"}.Encode(io.LimitReader(rand.Reader, 1<<20))
+	encoded, err := codec.Codec{Compression: "zstd"}.Encode(io.LimitReader(rand.NewChaCha8([32]byte{}), 1<<20))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,10 +2,10 @@ package codec_test
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -64,7 +64,7 @@ func TestAnInterruptedEncodingEndsItsGoroutines(t *testing.T) {
 func TestBase64IsCompressedAtTheDefaultLevel(t *testing.T) {
 	t.Parallel()
 	random := make([]byte, 1<<20)
-	_, _ = rand.Read(random)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(random)
 	text := base64.StdEncoding.EncodeToString(random)
 	encoded, err := codec.Codec{Compression: "zstd"}.Encode(strings.NewReader(text))
 	if err != nil {

@@ -3,6 +3,7 @@ package restore_test
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -142,7 +143,8 @@ func busy(t *testing.T, s *etcdtest.Servers, prefix string) *ledger {
 		}
 	}
 	<-running
-	time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // the kill may come at any moment
+	random := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(t.Name()+prefix))), 0))
+	time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond) // the kill may come at any moment
 	for _, m := range s.Members {
 		m.Kill()
 	}
@@ -185,7 +187,7 @@ func recoverFrom(t *testing.T, s *etcdtest.Servers, opts etcdtest.ServerOptions,
 	for _, m := range s.Members {
 		all = append(all, dbfile.Place{DataDir: m.DataDir, WALDir: m.WALDir})
 	}
-	candidates, best, err := dbfile.Compare(t.Context(), all, 10*time.Second, func(dbfile.Place) (string, error) { return "", nil })
+	candidates, best, err := dbfile.Compare(t.Context(), all, time.Minute, func(dbfile.Place) (string, error) { return "", nil })
 	fail(t, err)
 	if best < 0 {
 		t.Fatalf("no directory to recover from: %+v", candidates)

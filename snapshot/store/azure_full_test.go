@@ -135,7 +135,7 @@ func testAzureRetries(t *testing.T, server *azuretest.Server, container string, 
 		t.Fatal(err)
 	}
 	defer broken.Close()
-	put(t, s, "x", random(t, len(data)))
+	put(t, s, "x", make([]byte, len(data)))
 	if _, err := io.ReadAll(broken); !errors.Is(err, store.ErrChanged) {
 		t.Errorf("resume a blob that was replaced: %v", err)
 	}

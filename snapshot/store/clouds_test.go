@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -93,7 +94,7 @@ func TestABusyTokenServiceIsRetried(t *testing.T) {
 	azure := func(status int, variable string) store.Options {
 		url, ca := serveTLS(t, busy(status, entra))
 		return store.Options{AzureEndpoint: url, CAFile: ca, Proxy: "none", Getenv: variables(variable,
-			fmt.Sprintf("AZURE_CLIENT_ID=known-%x", random(t, 4)), "AZURE_TENANT_ID=tenant", "AZURE_AUTHORITY_HOST="+url, "AZURE_POD_IDENTITY_AUTHORITY_HOST="+url)}
+			"AZURE_CLIENT_ID=known-"+rand.Text(), "AZURE_TENANT_ID=tenant", "AZURE_AUTHORITY_HOST="+url, "AZURE_POD_IDENTITY_AUTHORITY_HOST="+url)}
 	}
 	for location, opts := range map[string]store.Options{
 		"s3://pod/":           {Endpoint: pod.URL, MetadataDisabled: true},

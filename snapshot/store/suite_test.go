@@ -3,10 +3,11 @@ package store_test
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,10 +43,11 @@ func TestSuiteInABucket(t *testing.T) {
 	runSuite(t, func(t *testing.T) store.Store { return openS3(t, server, "repo/") })
 }
 
+// random returns bytes that depend only on the name of the test and on their number.
 func random(t *testing.T, n int) []byte {
 	t.Helper()
 	b := make([]byte, n)
-	if _, err := rand.Read(b); err != nil {
+	if _, err := rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, t.Name(), n))).Read(b); err != nil {
 		t.Fatal(err)
 	}
 	return b
