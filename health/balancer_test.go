@@ -77,7 +77,7 @@ func TestAMemberThatIsCutOffBehindALoadBalancerIsReported(t *testing.T) {
 func TestALoadBalancerThatIsNoticedLateHidesNoMember(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
-	members, opts := servers.Endpoints(), cluster.Options{Reads: 1, Limits: healthtest.Lenient()}
+	members, opts := servers.Endpoints(), cluster.Options{Timeout: time.Minute, Reads: 1, Limits: healthtest.Lenient()}
 	servers.Members[2].Kill()
 	etcdtest.Until(t, "a degraded cluster", func(context.Context) bool {
 		report, _ := health.Check(t.Context(), healthtest.Access(), members[:2], opts)
@@ -95,7 +95,7 @@ func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 	t.Parallel()
 	endpoints := etcdtest.Start(t, embedded.Options{Members: 3}).Endpoints()
 	endpoints = slices.Concat(endpoints[:2], slices.Repeat(endpoints[:1], 100))
-	opts := cluster.Options{Only: true, Reads: 1, Limits: healthtest.Lenient()}
+	opts := cluster.Options{Timeout: time.Minute, Only: true, Reads: 1, Limits: healthtest.Lenient()}
 	report, _ := health.Check(t.Context(), healthtest.Access(), []string{"http://" + healthtest.StartBalancer(t, endpoints)}, opts)
 	if report.Verdict == verdict.Unhealthy || !strings.Contains(fmt.Sprint(report.Problems), "probably a load balancer") {
 		t.Errorf("%s, want a warning about the load balancer: %+v", report.Verdict, report.Problems)

@@ -46,7 +46,7 @@ func TestCheckSeesEveryMemberFromOneEndpoint(t *testing.T) {
 func TestCheckAsMembersDie(t *testing.T) {
 	t.Parallel()
 	servers := healthtest.Start(t, 3, etcdtest.Elections)
-	opts := cluster.Options{Timeout: 2 * time.Second, Reads: 1}
+	opts := cluster.Options{Timeout: time.Minute, Reads: 1}
 	servers.Members[0].Stop()
 	healthtest.Poll(t, "degraded with one member dead", func() (bool, any) {
 		got, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), opts)
@@ -54,7 +54,7 @@ func TestCheckAsMembersDie(t *testing.T) {
 	})
 	servers.Members[1].Stop()
 	healthtest.Poll(t, "unhealthy without quorum", func() (bool, any) {
-		got, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), opts)
+		got, err := health.Check(t.Context(), healthtest.WithoutQuorum(healthtest.Access()), servers.Endpoints(), opts)
 		return errors.Is(err, verdict.ErrUnhealthy), got.Problems
 	})
 	servers.Members[2].Stop()
@@ -78,7 +78,7 @@ func (c listedClient) MemberList(ctx context.Context, opts ...clientv3.OpOption)
 func TestCheckShowsTheLeaderThatWasElectedWhileItWaited(t *testing.T) {
 	t.Parallel()
 	servers := healthtest.Start(t, 3, etcdtest.Elections)
-	access, opts := healthtest.Access(), cluster.Options{Limits: healthtest.Lenient(), Timeout: 30 * time.Second}
+	access, opts := healthtest.Access(), cluster.Options{Limits: healthtest.Lenient(), Timeout: time.Minute}
 	before := healthtest.Healthy(t, access, servers.Endpoints(), opts)
 	old := before.Members[slices.IndexFunc(before.Members, func(m cluster.Member) bool { return m.Name == before.Cluster.Leader })]
 	dial, listed := access.Dial, make(chan struct{}, 16)

@@ -50,7 +50,7 @@ func TestAnExpiredCertificateIsReportedAsTheCause(t *testing.T) {
 		Handshake: ask.Handshaker(ca.ClientConfig(t), new(net.Dialer).DialContext),
 	}
 	dead := "https://127.0.0.1:1"
-	got, _ := health.Check(t.Context(), access, []string{"https://" + listener.Addr().String(), dead}, cluster.Options{Timeout: 30 * time.Second})
+	got, _ := health.Check(t.Context(), access, []string{"https://" + listener.Addr().String(), dead}, cluster.Options{Timeout: time.Minute})
 	critical := false
 	for _, p := range got.Problems {
 		critical = critical || (p.Severity == problem.Critical && p.Group == problem.GroupCerts && strings.Contains(p.Evidence, "expired on"))

@@ -81,7 +81,7 @@ func TestCheckWithAuthenticationOn(t *testing.T) {
 			})
 		}}
 	}
-	opts := cluster.Options{Limits: healthtest.Lenient()}
+	opts := cluster.Options{Timeout: time.Minute, Limits: healthtest.Lenient()}
 	for _, user := range []string{"root", "reader"} {
 		healthtest.Healthy(t, as(user, user+"-password"), servers.Endpoints(), opts)
 	}

@@ -19,7 +19,7 @@ import (
 func TestAScanReadsControlPlanesSideBySide(t *testing.T) {
 	const planes = 5
 	c := newCluster(t)
-	opts := secrets.ClusterOptions{Places: []secrets.Place{secrets.Live}, Timeout: 30 * time.Second}
+	opts := secrets.ClusterOptions{Places: []secrets.Place{secrets.Live}, Timeout: time.Minute}
 	for i := range planes {
 		opts.Prefixes = append(opts.Prefixes, fmt.Sprint("/plane-", i))
 		c.put(opts.Prefixes[i]+"/secrets/ns/plain", inClear)

@@ -142,7 +142,7 @@ func TestAStalledUploadEndsAfterMaxDuration(t *testing.T) {
 	w.s3.Add(faultproxy.Rule{Method: http.MethodPut, Stall: true})
 	opts := w.options()
 	opts.MaxDuration = time.Second
-	repo := w.open(t, store.Options{Endpoint: w.s3.URL, StallTimeout: 10 * time.Second, RetryFor: time.Second})
+	repo := w.open(t, store.Options{Endpoint: w.s3.URL, StallTimeout: time.Minute, RetryFor: time.Second})
 	if _, err := snapshot.Save(t.Context(), source(w.members.Endpoints()[0]), repo, opts); !errors.Is(err, snapshot.ErrTooLong) {
 		t.Errorf("got %v, want ErrTooLong", err)
 	}

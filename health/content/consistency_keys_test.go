@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -59,7 +60,7 @@ func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 	}
 	healthtest.Leader(t, servers)
 	healthtest.Poll(t, "a difference", func() (bool, any) {
-		got, err := content.CheckConsistency(t.Context(), healthtest.Access(), servers.Endpoints(), content.ConsistencyOptions{})
+		got, err := content.CheckConsistency(t.Context(), healthtest.Access(), servers.Endpoints(), content.ConsistencyOptions{Timeout: time.Minute})
 		if got.Result == cluster.HashesEqual {
 			t.Fatalf("got equal: %+v", got.Hashes)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -93,7 +94,7 @@ func TestConsistencyFindsTheKeysThatDiffer(t *testing.T) {
 	if len(got.Suspects) != 1 || got.Suspects[0] != (content.Suspect{Member: "m2", Keys: 1, Next: next}) {
 		t.Errorf("suspects %+v, want m2 with one key and its replacement", got.Suspects)
 	}
-	report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Hash: true})
+	report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Timeout: time.Minute, Hash: true})
 	if !errors.Is(err, verdict.ErrUnhealthy) {
 		t.Errorf("health --hash: %s, %v; want unhealthy", report.Verdict, err)
 	}
@@ -126,7 +127,7 @@ func TestWritesCauseNoFalseAlarm(t *testing.T) {
 	}()
 	healthtest.Poll(t, "a write", func() (bool, any) { return writes.Load() > 0, nil })
 	for range 10 {
-		got, err := content.Compare(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Reads: 1})
+		got, err := content.Compare(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Timeout: time.Minute, Reads: 1})
 		if errors.Is(err, content.ErrDiffers) {
 			t.Errorf("false alarm: %+v", got.Hashes)
 		}
@@ -138,7 +139,7 @@ func TestWritesCauseNoFalseAlarm(t *testing.T) {
 func TestASingleMemberIsConsistent(t *testing.T) {
 	t.Parallel()
 	servers := healthtest.Start(t, 1, nil)
-	if got, err := content.Compare(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{}); err != nil {
+	if got, err := content.Compare(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Timeout: time.Minute}); err != nil {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

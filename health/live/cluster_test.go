@@ -12,8 +12,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health/cluster"
@@ -179,31 +181,59 @@ func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 
 func TestAMemberBehindASlowLinkIsNotSilent(t *testing.T) {
 	t.Parallel()
-	const patience = 20 * time.Millisecond
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	access := healthtest.Access()
-	access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
-		if err := sleep.For(ctx, 25*patience); err != nil {
-			return nil, err
+	synctest.Test(t, func(t *testing.T) {
+		const patience = 20 * time.Millisecond
+		access := ask.Access{Dial: func(ctx context.Context, _ string) (ask.Client, error) {
+			if err := sleep.For(ctx, 25*patience); err != nil {
+				return nil, err
+			}
+			return soleMember{}, nil
+		}}
+		m := &live.Monitor{Access: access, Endpoints: []string{soleURL}, Patience: patience, Options: patient}
+		done, ticks := errors.New("measured"), 0
+		err := m.Run(t.Context(), patience, func(tick *live.Tick) error {
+			if !tick.Answered() {
+				return errors.New(tick.Members[0].Error)
+			}
+			ticks++
+			if ticks == 2 {
+				return done
+			}
+			return nil
+		})
+		if !errors.Is(err, done) {
+			t.Error(err)
 		}
-		return healthtest.Access().Dial(ctx, endpoint)
-	}
-	m := &live.Monitor{Access: access, Endpoints: servers.Endpoints(), Patience: patience, Options: cluster.Options{Timeout: time.Minute}}
-	done, ticks := errors.New("measured"), 0
-	err := m.Run(t.Context(), patience, func(tick *live.Tick) error {
-		if !tick.Answered() {
-			return errors.New(tick.Members[0].Error)
-		}
-		ticks++
-		if ticks == 2 {
-			return done
-		}
-		return nil
 	})
-	if !errors.Is(err, done) {
-		t.Error(err)
-	}
 }
+
+const soleURL = "http://m1:2379"
+
+// soleMember is a healthy cluster of one member, which answers at once.
+type soleMember struct{ ask.Client }
+
+func (soleMember) header() *pb.ResponseHeader { return &pb.ResponseHeader{ClusterId: 1, MemberId: 1} }
+
+func (s soleMember) Get(ctx context.Context, _ string, _ ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	return &clientv3.GetResponse{Header: s.header()}, ctx.Err()
+}
+
+func (s soleMember) MemberList(ctx context.Context, _ ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
+	return &clientv3.MemberListResponse{Header: s.header(), Members: []*pb.Member{{ID: 1, Name: "m1", ClientURLs: []string{soleURL}}}}, ctx.Err()
+}
+
+func (s soleMember) Status(ctx context.Context, _ string) (*clientv3.StatusResponse, error) {
+	return &clientv3.StatusResponse{Header: s.header(), Leader: 1}, ctx.Err()
+}
+
+func (s soleMember) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
+	return &clientv3.AlarmResponse{Header: s.header()}, ctx.Err()
+}
+
+func (soleMember) Close() error { return nil }
+
+// patient are the options of a monitor whose requests must not time out.
+var patient = cluster.Options{Timeout: time.Minute}
 
 // killingClient kills its member just before a read.
 type killingClient struct {
@@ -281,15 +311,17 @@ func awaitAnswers(t *testing.T, m *live.Monitor, members int) {
 func TestMembersThatAllDieDuringAMeasurementStayKnown(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
-	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: cluster.Options{Timeout: 2 * time.Second}}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: patient}
 	awaitAnswers(t, m, 3)
+	dead := make(chan struct{})
 	kill := sync.OnceFunc(func() {
 		for _, member := range servers.Members {
 			member.Kill()
 		}
+		close(dead)
 	})
 	m.Access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
-		client, err := healthtest.Access().Dial(ctx, endpoint)
+		client, err := healthtest.UntilDead(healthtest.Access(), dead).Dial(ctx, endpoint)
 		return listKillingClient{client, kill}, err
 	}
 	checkKnown(t, m, 3)
@@ -402,7 +434,7 @@ func TestAMemberThatWasRemovedIsNoProblem(t *testing.T) {
 		t.Fatal(err)
 	}
 	learner.Start()
-	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: cluster.Options{Timeout: 2 * time.Second}}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: patient}
 	awaitAnswers(t, m, 2)
 	learner.Kill()
 	if _, err := client.MemberRemove(t.Context(), added.Member.GetID()); err != nil {
@@ -429,7 +461,7 @@ func (c alarmKillingClient) AlarmList(ctx context.Context) (*clientv3.AlarmRespo
 func TestACheckRemembersThatDataWasLost(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	member, m := servers.Members[0], &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()}
+	member, m := servers.Members[0], &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints(), Options: patient}
 	healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "a", "1")
 	awaitAnswers(t, m, 1)
 	member.Kill()
@@ -453,7 +485,7 @@ func TestACheckNoticesARestoreThatBumpsTheRevision(t *testing.T) {
 // checkBump restores a backup after some more writes.
 func checkBump(t *testing.T, writes, bump int) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	member, m := servers.Members[0], &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()}
+	member, m := servers.Members[0], &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints(), Options: patient}
 	run := func(p reference.Program, args ...string) {
 		if out, err := exec.CommandContext(t.Context(), reference.Path(t, p), args...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v", out, err)
@@ -511,7 +543,7 @@ func TestASilentEndpointIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	empty, late := etcdtest.StartServers(t, etcdtest.ServerOptions{}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	late.Members[0].Kill()
-	m := &live.Monitor{Access: healthtest.Access(), Endpoints: slices.Concat(empty.Endpoints(), late.Endpoints())}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: slices.Concat(empty.Endpoints(), late.Endpoints()), Options: patient}
 	for range 2 {
 		if tick, err := m.Measure(t.Context()); err != nil || tick.Verdict != verdict.Degraded {
 			t.Fatalf("%+v, %v", tick, err)
@@ -533,8 +565,8 @@ func TestAnUnexpectedClusterAtTheURLOfAMemberIsAProblem(t *testing.T) {
 		}
 		return healthtest.Access().Dial(ctx, endpoint)
 	}
-	checkProblem(t, &live.Monitor{Access: access, Endpoints: servers.Endpoints()[1:]}, "one of cluster 0000000000000001")
-	if _, err := (&live.Monitor{Access: access, Endpoints: servers.Endpoints()}).Measure(t.Context()); err == nil {
+	checkProblem(t, &live.Monitor{Access: access, Endpoints: servers.Endpoints()[1:], Options: patient}, "one of cluster 0000000000000001")
+	if _, err := (&live.Monitor{Access: access, Endpoints: servers.Endpoints(), Options: patient}).Measure(t.Context()); err == nil {
 		t.Error("an endpoint of the caller was not refused")
 	}
 }

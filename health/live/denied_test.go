@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -51,7 +50,7 @@ func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
 	healthtest.Put(t, healthtest.Connect(t, servers.Members[0].Endpoint), "a", "1")
 	servers.Members[1].Kill()
-	m := &live.Monitor{Access: healthtest.Access(), Endpoints: servers.Endpoints()[:1], Options: cluster.Options{Timeout: 2 * time.Second}}
+	m := &live.Monitor{Access: healthtest.WithoutQuorum(healthtest.Access()), Endpoints: servers.Endpoints()[:1], Options: patient}
 	checkProblem(t, m, "")
 	servers.Members[0].Kill()
 	for _, member := range servers.Members {
@@ -60,7 +59,7 @@ func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
 		}
 	}
 	servers.Start()
-	m.Options.Timeout = time.Minute
+	m.Access = healthtest.Access()
 	checkProblem(t, m, "DATA WAS LOST")
 }
 

@@ -14,7 +14,7 @@ func TestACheckKnowsThatTheGivenMemberHasLeft(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	given, other := servers.Endpoints()[0], servers.Endpoints()[1]
-	m := &live.Monitor{Access: healthtest.Access(), Endpoints: []string{given}}
+	m := &live.Monitor{Access: healthtest.Access(), Endpoints: []string{given}, Options: patient}
 	awaitAnswers(t, m, 3)
 	status, err := etcdtest.Client(t, given).Status(t.Context(), given)
 	if err != nil {

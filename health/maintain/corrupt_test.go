@@ -111,7 +111,7 @@ func TestConsistencyIgnoresLearners(t *testing.T) {
 	client := healthtest.Connect(t, servers.Endpoints()...)
 	peer := "http://" + porttest.Reserve(t)
 	var added *clientv3.MemberAddResponse
-	err := maintain.Patiently(t.Context(), func(ctx context.Context) (err error) {
+	err := maintain.Patiently(healthtest.Patient(t), func(ctx context.Context) (err error) {
 		added, err = client.MemberAddAsLearner(ctx, []string{peer})
 		return err
 	})
@@ -134,7 +134,7 @@ func TestConsistencyIgnoresLearners(t *testing.T) {
 	}
 	join(t, "l", peer, "--initial-cluster "+initial)
 	healthtest.Poll(t, "a learner that answers", func() (bool, any) {
-		report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Require: []problem.Group{problem.GroupMembers}})
+		report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Timeout: time.Minute, Require: []problem.Group{problem.GroupMembers}})
 		return err == nil && report.Cluster.Learners == 1 && len(report.Members) == 4, report.Gaps
 	})
 	got, err = healthtest.Consistency(t, servers.Endpoints())

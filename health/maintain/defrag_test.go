@@ -72,7 +72,7 @@ func TestDefragTakesFollowersFirstAndLeaderLast(t *testing.T) {
 	client := healthtest.Connect(t, servers.Endpoints()...)
 	fragment(t, client)
 	leads := servers.Members[healthtest.Leader(t, servers)]
-	out, err := maintain.Defrag(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.DefragOptions{MinFree: 1 << 20})
+	out, err := maintain.Defrag(healthtest.Patient(t), toolsFor(t, servers), servers.Endpoints(), maintain.DefragOptions{MinFree: 1 << 20})
 	if err != nil {
 		t.Fatalf("%v; steps %+v", err, out.Steps)
 	}
@@ -105,14 +105,14 @@ func TestOnlyOneMaintenanceAtATime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
+	out, err := maintain.Defrag(healthtest.Patient(t), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
 	if !errors.Is(err, maintain.ErrLocked) || len(out.Steps) != 0 {
 		t.Errorf("with the lock held: %v, steps %s; want ErrLocked and no step", err, done(out))
 	}
 	if err := held.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true}); err != nil {
+	if _, err := maintain.Defrag(healthtest.Patient(t), tools, servers.Endpoints(), maintain.DefragOptions{All: true}); err != nil {
 		t.Errorf("after the release of the lock: %v", err)
 	}
 }
@@ -128,7 +128,7 @@ func TestARefusalComesBeforeTheCompaction(t *testing.T) {
 	}
 	tools := toolsFor(t, servers)
 	opts := maintain.DefragOptions{Compact: true, Keep: 1, Members: []string{"m9"}}
-	if out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), opts); !errors.Is(err, cluster.ErrNoMember) || len(out.Steps) != 0 {
+	if out, err := maintain.Defrag(healthtest.Patient(t), tools, servers.Endpoints(), opts); !errors.Is(err, cluster.ErrNoMember) || len(out.Steps) != 0 {
 		t.Errorf("an unknown member: %v, steps %s; want ErrNoMember and no step", err, done(out))
 	}
 	held, err := tools.Lock(t.Context(), time.Minute)
@@ -136,7 +136,7 @@ func TestARefusalComesBeforeTheCompaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	opts = maintain.DefragOptions{Compact: true, Keep: 1, All: true}
-	if out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), opts); !errors.Is(err, maintain.ErrLocked) || len(out.Steps) != 0 {
+	if out, err := maintain.Defrag(healthtest.Patient(t), tools, servers.Endpoints(), opts); !errors.Is(err, maintain.ErrLocked) || len(out.Steps) != 0 {
 		t.Errorf("with the lock held: %v, steps %s; want ErrLocked and no step", err, done(out))
 	}
 	if _, err := client.Get(t.Context(), "a", clientv3.WithRev(3)); err != nil {
@@ -145,7 +145,7 @@ func TestARefusalComesBeforeTheCompaction(t *testing.T) {
 	if err := held.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), opts)
+	out, err := maintain.Defrag(healthtest.Patient(t), tools, servers.Endpoints(), opts)
 	if err != nil || done(out) != "compact, defrag m1" {
 		t.Errorf("%v, steps %s; want compact, defrag m1", err, done(out))
 	}
@@ -161,7 +161,7 @@ func TestARefusalComesBeforeTheCompaction(t *testing.T) {
 func TestASignalStopsBeforeTheNextMemberAndReleasesTheLock(t *testing.T) {
 	t.Parallel()
 	servers := healthtest.Start(t, 3, nil)
-	ctx, cancel := context.WithCancelCause(t.Context())
+	ctx, cancel := context.WithCancelCause(healthtest.Patient(t))
 	hangup := errors.New("hung up")
 	tools := toolsFor(t, servers)
 	tools.Starting = func(string, string) { cancel(hangup) } // while the first step runs
@@ -196,7 +196,7 @@ func TestAMemberThatDiesBeforeItsTurnStopsTheRun(t *testing.T) {
 			}
 		}
 	}
-	out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(),
+	out, err := maintain.Defrag(healthtest.Patient(t), tools, servers.Endpoints(),
 		maintain.DefragOptions{All: true, GateTimeout: time.Second})
 	if err == nil || len(out.Steps) != 1 || len(out.Leftover) != 2 {
 		t.Errorf("%v, steps %s, left %v; want an error after one step", err, done(out), out.Leftover)
@@ -228,7 +228,7 @@ func TestASuspendedRunThatLostTheLockChangesNothing(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
+	out, err := maintain.Defrag(healthtest.Patient(t), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
 	if !errors.Is(err, maintain.ErrLocked) || len(out.Steps) != 2 || !out.Steps[0].OK || out.Steps[1].OK || len(out.Leftover) != 2 {
 		t.Errorf("%v, steps %s, left %v; want no defragmentation of the second member", err, done(out), out.Leftover)
 	}
@@ -240,8 +240,8 @@ func TestKeepLeader(t *testing.T) {
 	servers := healthtest.Start(t, 3, nil)
 	leader := servers.Members[healthtest.Leader(t, servers)].ID()
 	tools := toolsFor(t, servers)
-	err := maintain.KeepLeader(t.Context(), tools, servers.Endpoints(), func() error {
-		out, err := maintain.Defrag(t.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
+	err := maintain.KeepLeader(healthtest.Patient(t), tools, servers.Endpoints(), func() error {
+		out, err := maintain.Defrag(healthtest.Patient(t), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
 		if now := servers.Members[healthtest.Leader(t, servers)].ID(); now == leader {
 			t.Errorf("the defragmentation did not move the leader: %s", done(out))
 		}

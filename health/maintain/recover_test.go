@@ -68,14 +68,14 @@ func TestRecoverFromAQuotaUsedUp(t *testing.T) {
 	cluster, client := full(t)
 	tools := recoverTools(t, cluster)
 
-	dry, err := maintain.Recover(t.Context(), tools, cluster.Endpoints(), maintain.RecoverOptions{DryRun: true})
+	dry, err := maintain.Recover(healthtest.Patient(t), tools, cluster.Endpoints(), maintain.RecoverOptions{DryRun: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(dry.Steps) != 0 || len(dry.Plan) < 6 {
 		t.Fatalf("dry run: steps %s, plan %+v", done(&dry.Outcome), dry.Plan)
 	}
-	dry, err = maintain.Recover(t.Context(), tools, cluster.Endpoints(), maintain.RecoverOptions{DryRun: true, Keep: 1 << 40})
+	dry, err = maintain.Recover(healthtest.Patient(t), tools, cluster.Endpoints(), maintain.RecoverOptions{DryRun: true, Keep: 1 << 40})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestRecoverFromAQuotaUsedUp(t *testing.T) {
 		t.Errorf("more revisions to keep than exist: plan %+v, want no compaction", dry.Plan)
 	}
 
-	got, err := maintain.Recover(t.Context(), tools, cluster.Endpoints(), maintain.RecoverOptions{Keep: 5, ReadsUsage: true})
+	got, err := maintain.Recover(healthtest.Patient(t), tools, cluster.Endpoints(), maintain.RecoverOptions{Keep: 5, ReadsUsage: true})
 	if err != nil {
 		t.Fatalf("%v; steps %+v", err, got.Steps)
 	}
@@ -106,7 +106,7 @@ func TestRecoverFromAQuotaUsedUp(t *testing.T) {
 		t.Errorf("%d probe keys left", probes.Count)
 	}
 
-	again, err := maintain.Recover(t.Context(), tools, cluster.Endpoints(), maintain.RecoverOptions{Keep: 5})
+	again, err := maintain.Recover(healthtest.Patient(t), tools, cluster.Endpoints(), maintain.RecoverOptions{Keep: 5})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func TestRecoverResumesAfterAnInterruption(t *testing.T) {
 	cluster, client := full(t)
 	stopped := errors.New("hung up")
 	for runs := 1; ; runs++ {
-		ctx, cancel := context.WithCancelCause(t.Context())
+		ctx, cancel := context.WithCancelCause(healthtest.Patient(t))
 		tools := recoverTools(t, cluster)
 		steps := 0
 		tools.Done = func(maintain.Step) {
@@ -147,7 +147,7 @@ func TestRecoverReportsThatLiveDataFillsTheQuota(t *testing.T) {
 	cluster := healthtest.Start(t, 1, func(_ int, cfg *embed.Config) { cfg.QuotaBackendBytes = smallQuota })
 	client := healthtest.Connect(t, cluster.Endpoints()...)
 	fillUp(t, client, func(i int) string { return fmt.Sprint("live/", i) })
-	got, err := maintain.Recover(t.Context(), recoverTools(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{DisarmBelow: 0.5})
+	got, err := maintain.Recover(healthtest.Patient(t), recoverTools(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{DisarmBelow: 0.5})
 	if !errors.Is(err, maintain.ErrNoRoom) {
 		t.Fatalf("%v, want ErrNoRoom; steps %+v", err, got.Steps)
 	}
@@ -165,7 +165,7 @@ func TestRecoverNeverDisarmsCorrupt(t *testing.T) {
 		c, err := healthtest.Open(ctx, endpoint)
 		return corrupt{c, cluster.Members[0].ID()}, err
 	}
-	got, err := maintain.Recover(t.Context(), tools, cluster.Endpoints(), maintain.RecoverOptions{})
+	got, err := maintain.Recover(healthtest.Patient(t), tools, cluster.Endpoints(), maintain.RecoverOptions{})
 	if !errors.Is(err, maintain.ErrCorrupt) || !errors.Is(err, maintain.ErrRefused) || len(got.Steps) != 0 {
 		t.Errorf("%v, steps %s; want a refusal and no step", err, done(&got.Outcome))
 	}
@@ -199,7 +199,7 @@ func TestRecoverKeepsOnlyTheHistoryThatFits(t *testing.T) {
 
 	dry := opts
 	dry.DryRun = true
-	planned, err := maintain.Recover(t.Context(), recoverTools(t, cluster), cluster.Endpoints(), dry)
+	planned, err := maintain.Recover(healthtest.Patient(t), recoverTools(t, cluster), cluster.Endpoints(), dry)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -211,7 +211,7 @@ func TestRecoverKeepsOnlyTheHistoryThatFits(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	got, err := maintain.Recover(t.Context(), recoverTools(t, cluster), cluster.Endpoints(), opts)
+	got, err := maintain.Recover(healthtest.Patient(t), recoverTools(t, cluster), cluster.Endpoints(), opts)
 	namesOnlyTheCause := len(got.Problems) == 1 && got.Problems[0].Code == problem.HistoryFills // nothing compacts this cluster
 	if err != nil || !namesOnlyTheCause || got.Plan[0].Detail != planned.Plan[0].Detail {
 		t.Fatalf("%v, problems %+v, plan %+v; want that of the dry run", err, got.Problems, got.Plan)
@@ -248,14 +248,14 @@ func TestRecoverFreesANearlyFullQuota(t *testing.T) {
 		}
 	}
 	fillUp(t, client, func(int) string { return "large" })
-	full, err := maintain.Recover(t.Context(), recoverTools(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{Keep: 48, DisarmBelow: 0.99})
+	full, err := maintain.Recover(healthtest.Patient(t), recoverTools(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{Keep: 48, DisarmBelow: 0.99})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if len(full.Problems) != 1 || !strings.Contains(full.Problems[0].Advice.String(), "etcdkit alarm recover --keep 0") {
 		t.Fatalf("problems %+v; want one with the command that frees space", full.Problems)
 	}
-	again, err := maintain.Recover(t.Context(), recoverTools(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{})
+	again, err := maintain.Recover(healthtest.Patient(t), recoverTools(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -87,7 +87,7 @@ func (tc replaceCase) check(t *testing.T) {
 	if !tc.sameURL {
 		peer = "http://" + porttest.Reserve(t)
 	}
-	out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.ReplaceOptions{
+	out, err := maintain.Replace(healthtest.Patient(t), toolsFor(t, servers), servers.Endpoints(), maintain.ReplaceOptions{
 		Old: "m1", Name: tc.newName, PeerURLs: []string{peer}, Deadline: time.Minute,
 		Added: func(command string) { join(t, tc.newName, peer, command) },
 	})
@@ -155,7 +155,7 @@ func TestAFinishedReplacementDoesNotAffectAnother(t *testing.T) {
 	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	noteFinished(t, servers)
 	dryRun := func(old string) (string, error) {
-		out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.ReplaceOptions{
+		out, err := maintain.Replace(healthtest.Patient(t), toolsFor(t, servers), servers.Endpoints(), maintain.ReplaceOptions{
 			Old: old, Name: "m1", PeerURLs: []string{servers.Members[0].PeerURL()}, DryRun: true,
 		})
 		var plan []string
@@ -236,28 +236,30 @@ func TestReplaceRefuses(t *testing.T) {
 	t.Parallel()
 	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	opts := maintain.ReplaceOptions{Old: "m9", Name: "m4", PeerURLs: []string{"http://127.0.0.1:1"}}
-	if _, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts); !errors.Is(err, cluster.ErrNoMember) {
+	if _, err := maintain.Replace(healthtest.Patient(t), toolsFor(t, servers), servers.Endpoints(), opts); !errors.Is(err, cluster.ErrNoMember) {
 		t.Errorf("an unknown member: %v, want ErrNoMember", err)
 	}
 	opts.Old, opts.PeerURLs = "m1", []string{servers.Members[1].PeerURL()}
-	out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts)
+	out, err := maintain.Replace(healthtest.Patient(t), toolsFor(t, servers), servers.Endpoints(), opts)
 	if !errors.Is(err, maintain.ErrRefused) || !strings.Contains(err.Error(), "belongs to member m2") || len(out.Plan)+len(out.Steps) != 0 {
 		t.Errorf("the peer URL of another member: %v, plan %v; want a refusal with the name of that member", err, out.Plan)
 	}
 	servers.Members[0].Stop()
 	healthtest.Leader(t, servers)
 	opts.Old, opts.PeerURLs = "m2", []string{servers.Members[1].PeerURL()}
-	if out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts); !errors.Is(err, maintain.ErrRefused) || len(out.Steps) != 0 {
+	if out, err := maintain.Replace(healthtest.Patient(t), toolsFor(t, servers), servers.Endpoints(), opts); !errors.Is(err, maintain.ErrRefused) || len(out.Steps) != 0 {
 		t.Errorf("a member that is alive, with another one of three dead: %v, steps %s; want a refusal", err, done(out))
 	}
 	servers.Members[1].Stop()
 	opts.Old = "m1"
+	tools := toolsFor(t, servers)
+	tools.Doors = healthtest.WithoutQuorum(tools.Doors)
 	healthtest.Poll(t, "a refusal without quorum", func() (bool, any) {
-		out, err := maintain.Replace(t.Context(), toolsFor(t, servers), servers.Endpoints(), opts)
+		out, err := maintain.Replace(healthtest.Patient(t), tools, servers.Endpoints(), opts)
 		return errors.Is(err, maintain.ErrRefused) && len(out.Steps) == 0, err
 	})
 	// Without quorum, the list of alarms can be incomplete.
-	if _, err := maintain.Recover(t.Context(), toolsFor(t, servers), servers.Endpoints(), maintain.RecoverOptions{}); !errors.Is(err, maintain.ErrRefused) {
+	if _, err := maintain.Recover(healthtest.Patient(t), tools, servers.Endpoints(), maintain.RecoverOptions{}); !errors.Is(err, maintain.ErrRefused) {
 		t.Errorf("recover without quorum: %v, want a refusal", err)
 	}
 }
@@ -272,7 +274,7 @@ func TestPromoteGivesUpAtItsDeadline(t *testing.T) {
 		t.Fatal(err)
 	}
 	told := 0
-	err = maintain.Promote(t.Context(), toolsFor(t, servers), servers.Endpoints(), added.Member.ID,
+	err = maintain.Promote(healthtest.Patient(t), toolsFor(t, servers), servers.Endpoints(), added.Member.ID,
 		maintain.PromoteOptions{Deadline: time.Second, Progress: func(maintain.Promotion) { told++ }})
 	if err == nil || !strings.Contains(err.Error(), "not been started") || told == 0 {
 		t.Errorf("%v, %d progress reports; want an error that the learner has not started", err, told)
@@ -288,7 +290,7 @@ func TestPromoteWaitsThroughAnOutage(t *testing.T) {
 		t.Fatal(err)
 	}
 	over := errors.New("waited through the outage")
-	ctx, cancel := context.WithCancelCause(t.Context())
+	ctx, cancel := context.WithCancelCause(healthtest.Patient(t))
 	down := false
 	err = maintain.Promote(ctx, toolsFor(t, servers), servers.Endpoints(), added.Member.ID,
 		maintain.PromoteOptions{Deadline: time.Minute, Progress: func(maintain.Promotion) {

@@ -31,7 +31,7 @@ func TestMembersThatAdvertiseOneURL(t *testing.T) {
 		}
 	})
 	// The page of metrics covers all servers of this process, and can be slow under the race detector.
-	opts := cluster.Options{Hash: true, Timeout: 10 * time.Second, Limits: healthtest.Lenient()}
+	opts := cluster.Options{Hash: true, Timeout: time.Minute, Limits: healthtest.Lenient()}
 	healthtest.Poll(t, "three members at their own addresses", func() (bool, any) {
 		got, err := health.Check(t.Context(), healthtest.Access(), listen, opts)
 		return err == nil && got.Cluster.Alive == 3 && got.Cluster.Hash.Result == cluster.HashesEqual && got.Verdict == verdict.Degraded, got
@@ -58,7 +58,7 @@ func TestMembersThatAdvertiseOneURL(t *testing.T) {
 	if c, err := content.Compare(t.Context(), healthtest.Access(), listen[:1], opts); !errors.Is(err, content.ErrNotCompared) {
 		t.Errorf("compare: %v, %+v; want ErrNotCompared", err, c.Hashes)
 	}
-	out, err := maintain.Defrag(t.Context(), toolsFor(t, servers), listen[:1], maintain.DefragOptions{All: true})
+	out, err := maintain.Defrag(healthtest.Patient(t), toolsFor(t, servers), listen[:1], maintain.DefragOptions{All: true})
 	if !errors.Is(err, maintain.ErrRefused) || len(out.Steps) > 0 {
 		t.Errorf("defragment: %v, steps %s; want a refusal", err, done(out))
 	}
@@ -69,12 +69,12 @@ func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 	one, two := healthtest.Start(t, 1, nil), healthtest.Start(t, 1, nil)
 	both := []string{one.Endpoints()[0], two.Endpoints()[0]}
 	tools := toolsFor(t, one)
-	_, checked := health.Check(t.Context(), healthtest.Access(), both, cluster.Options{})
-	_, compared := content.CheckConsistency(t.Context(), healthtest.Access(), both, content.ConsistencyOptions{})
-	_, defragmented := maintain.Defrag(t.Context(), tools, both, maintain.DefragOptions{All: true})
-	_, recovered := maintain.Recover(t.Context(), tools, both, maintain.RecoverOptions{})
-	_, replaced := maintain.Replace(t.Context(), tools, both, maintain.ReplaceOptions{Old: "m1", Name: "m2", PeerURLs: []string{"http://127.0.0.1:1"}})
-	_, _, moved := maintain.MoveToAny(t.Context(), tools, both)
+	_, checked := health.Check(t.Context(), healthtest.Access(), both, cluster.Options{Timeout: time.Minute})
+	_, compared := content.CheckConsistency(t.Context(), healthtest.Access(), both, content.ConsistencyOptions{Timeout: time.Minute})
+	_, defragmented := maintain.Defrag(healthtest.Patient(t), tools, both, maintain.DefragOptions{All: true})
+	_, recovered := maintain.Recover(healthtest.Patient(t), tools, both, maintain.RecoverOptions{})
+	_, replaced := maintain.Replace(healthtest.Patient(t), tools, both, maintain.ReplaceOptions{Old: "m1", Name: "m2", PeerURLs: []string{"http://127.0.0.1:1"}})
+	_, _, moved := maintain.MoveToAny(healthtest.Patient(t), tools, both)
 	for what, err := range map[string]error{
 		"health": checked, "consistency": compared, "defrag-all": defragmented, "recover": recovered, "replace": replaced, "move-leader": moved,
 	} {

@@ -73,10 +73,10 @@ func checkJudgedAndRecovered(t *testing.T, programs ...reference.Program) {
 			client := healthtest.Connect(t, endpoints...)
 			fillUp(t, client, func(int) string { return "/registry/pods/a" })
 			healthtest.Poll(t, "unhealthy for the alarm", func() (bool, any) {
-				report, err := health.Check(t.Context(), tools.Doors, endpoints, cluster.Options{Limits: healthtest.Lenient()})
+				report, err := health.Check(t.Context(), tools.Doors, endpoints, cluster.Options{Timeout: time.Minute, Limits: healthtest.Lenient()})
 				return errors.Is(err, verdict.ErrUnhealthy), report.Problems
 			})
-			got, err := maintain.Recover(t.Context(), tools, endpoints, maintain.RecoverOptions{Keep: 1, ReadsUsage: true})
+			got, err := maintain.Recover(healthtest.Patient(t), tools, endpoints, maintain.RecoverOptions{Keep: 1, ReadsUsage: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -85,7 +85,7 @@ func checkJudgedAndRecovered(t *testing.T, programs ...reference.Program) {
 			}
 			healthtest.Put(t, client, "a", "1")
 
-			out, err := maintain.Defrag(t.Context(), tools, endpoints, maintain.DefragOptions{All: true, Compact: true})
+			out, err := maintain.Defrag(healthtest.Patient(t), tools, endpoints, maintain.DefragOptions{All: true, Compact: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -116,13 +116,13 @@ func TestDefragWaitsForSnapshots(t *testing.T) {
 		t.Fatal(err)
 	}
 	tools := serverTools(t, endpoints)
-	out, err := maintain.Defrag(t.Context(), tools, endpoints, maintain.DefragOptions{All: true, GateTimeout: time.Second})
+	out, err := maintain.Defrag(healthtest.Patient(t), tools, endpoints, maintain.DefragOptions{All: true, GateTimeout: time.Second})
 	if !errors.Is(err, maintain.ErrRefused) || len(out.Steps) != 0 {
 		t.Errorf("while the snapshot is read: %v, steps %s; want a refusal", err, done(out))
 	}
 	cancel()
 	_ = stream.Close()
-	out, err = maintain.Defrag(t.Context(), tools, endpoints, maintain.DefragOptions{All: true})
+	out, err = maintain.Defrag(healthtest.Patient(t), tools, endpoints, maintain.DefragOptions{All: true})
 	if err != nil {
 		t.Errorf("afterwards: %v, steps %s", err, done(out))
 	}

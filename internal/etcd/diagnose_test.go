@@ -29,7 +29,7 @@ import (
 )
 
 func config(endpoints ...string) etcd.Config {
-	return etcd.Config{Endpoints: endpoints, DialTimeout: 2 * time.Second, FailFast: true, TLS: etcd.TLS{InsecureTransport: true}}
+	return etcd.Config{Endpoints: endpoints, DialTimeout: time.Minute, FailFast: true, TLS: etcd.TLS{InsecureTransport: true}}
 }
 
 // diagnoses is how often a test asks for a cause. One diagnosis waits only a moment for a

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -93,19 +95,28 @@ func TestAChangeWithoutAnAnswerIsOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	if _, err := client.Put(t.Context(), "a", "1"); err != nil {
+	first, err := client.Put(t.Context(), "a", "1")
+	if err != nil {
 		t.Fatal(err)
 	}
 	proxy.Set(faultproxy.Faults{ToClient: faultproxy.Flow{StallAfter: 1}})
-	within := func(do func(context.Context) error) error {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		return etcd.Diagnose(ctx, c, do(ctx))
-	}
-	if err := within(func(ctx context.Context) error { _, err := client.Get(ctx, "a"); return err }); err == nil || strings.Contains(err.Error(), open) {
+	brief, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_, err = client.Get(brief, "a")
+	if err = etcd.Diagnose(brief, c, err); err == nil || strings.Contains(err.Error(), open) {
 		t.Errorf("get: %v", err)
 	}
-	err = within(func(ctx context.Context) error { _, err := client.Put(ctx, "a", "2"); return err })
+	applied := etcdtest.Client(t, cluster.Endpoints()...).Watch(t.Context(), "a", clientv3.WithRev(first.Header.Revision+1))
+	untilApplied, expire := etcdtest.Expiring(t.Context())
+	go func() {
+		defer expire()
+		select {
+		case <-applied:
+		case <-time.After(time.Minute):
+		}
+	}()
+	_, err = client.Put(untilApplied, "a", "2")
+	err = etcd.Diagnose(untilApplied, c, err)
 	if err == nil || strings.Count(etcd.Diagnose(t.Context(), c, err).Error(), open) != 1 {
 		t.Errorf("put: %v; want that it %s", err, open)
 	}

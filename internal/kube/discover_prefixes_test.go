@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -113,32 +113,17 @@ func TestDiscoverAllReadsACrowdedDirectoryInLargePages(t *testing.T) {
 	}
 }
 
-// rounds counts how often a client waits for an answer, if all its waiting requests are answered together.
+// rounds is a client for a bubble of synctest, in which each request takes a second.
 type rounds struct {
-	kube.Getter
-	mu      sync.Mutex
-	waiting []chan struct{}
-	count   int
+	client  *clientv3.Client
+	outside chan<- func() // runs one function after the other, outside the bubble, which its contexts cannot leave
 }
 
-func (r *rounds) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	answered := make(chan struct{})
-	r.mu.Lock()
-	r.waiting = append(r.waiting, answered)
-	if len(r.waiting) == 1 {
-		r.count++
-		time.AfterFunc(100*time.Millisecond, func() {
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			for _, w := range r.waiting {
-				close(w)
-			}
-			r.waiting = nil
-		})
-	}
-	r.mu.Unlock()
-	<-answered
-	return r.Getter.Get(ctx, key, opts...)
+func (r rounds) Get(_ context.Context, key string, opts ...clientv3.OpOption) (resp *clientv3.GetResponse, err error) {
+	time.Sleep(time.Second)
+	r.outside <- func() { resp, err = r.client.Get(r.client.Ctx(), key, opts...) }
+	r.outside <- func() {} // is taken when the request has ended
+	return resp, err
 }
 
 // Over a slow connection, each round costs time before a command prints its first line.
@@ -150,10 +135,20 @@ func TestDiscoverAsksForManyDirectoriesAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := &rounds{Getter: client}
-	if got, _, err := kube.Discover(t.Context(), r); err != nil || !slices.Equal(got, []string{"/registry"}) || r.count > 20 {
-		t.Errorf("got %q, %v after waiting %d times; want /registry after 20 at most", got, err, r.count)
-	}
+	outside := make(chan func())
+	defer close(outside)
+	go func() {
+		for run := range outside {
+			run()
+		}
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		got, _, err := kube.Discover(t.Context(), rounds{client, outside})
+		if count := int(time.Since(began) / time.Second); err != nil || !slices.Equal(got, []string{"/registry"}) || count > 20 {
+			t.Errorf("got %q, %v after waiting %d times; want /registry after 20 at most", got, err, count)
+		}
+	})
 }
 
 // A search that gives up says so. DiscoverAll goes on, in linear time.

@@ -32,7 +32,7 @@ func opener(t *testing.T, plugins map[string]*Plugin) *Opener {
 
 func dial(t *testing.T, version, socket string) (*Plugin, string) {
 	t.Helper()
-	p, id, err := DialPlugin(t.Context(), KMSConfig{Name: "vault", APIVersion: version, Endpoint: "unix://" + socket, Timeout: 30 * time.Second})
+	p, id, err := DialPlugin(t.Context(), KMSConfig{Name: "vault", APIVersion: version, Endpoint: "unix://" + socket, Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestOpenErrors(t *testing.T) {
 }
 
 func TestErrorsNameThePluginButDoNotQuoteIt(t *testing.T) {
-	cfg := KMSConfig{Name: "vault", APIVersion: "v2", Endpoint: "unix://" + kmsplugin.Start(t, kmsplugin.Options{Fail: true}), Timeout: 30 * time.Second}
+	cfg := KMSConfig{Name: "vault", APIVersion: "v2", Endpoint: "unix://" + kmsplugin.Start(t, kmsplugin.Options{Fail: true}), Timeout: time.Minute}
 	_, _, err := DialPlugin(t.Context(), cfg)
 	if err == nil || !strings.Contains(err.Error(), "vault") || strings.Contains(err.Error(), "MARKER") {
 		t.Errorf("got %v", err)

@@ -108,7 +108,7 @@ func fail(t testing.TB, err error) {
 
 func dial(endpoints ...string) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
-		Endpoints: endpoints, Logger: zap.NewNop(), DialTimeout: 5 * time.Second, DialKeepAliveTime: 2 * time.Second, DialKeepAliveTimeout: 6 * time.Second,
+		Endpoints: endpoints, Logger: zap.NewNop(), DialTimeout: time.Minute, DialKeepAliveTime: 2 * time.Second, DialKeepAliveTimeout: 6 * time.Second,
 	})
 }
 

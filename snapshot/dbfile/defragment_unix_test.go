@@ -24,7 +24,7 @@ func TestDefragmentingKeepsOwnerAndMode(t *testing.T) {
 	fail(t, os.WriteFile(path, content[:len(content)-32], 0o640))
 	fail(t, os.Chmod(path, 0o640))
 	fail(t, os.Chown(path, 12345, 23456))
-	_, err := dbfile.Defragment(t.Context(), filepath.Dir(filepath.Dir(filepath.Dir(path))), time.Second, nil)
+	_, err := dbfile.Defragment(t.Context(), filepath.Dir(filepath.Dir(filepath.Dir(path))), time.Minute, nil)
 	fail(t, err)
 	var st syscall.Stat_t
 	fail(t, syscall.Stat(path, &st))

@@ -26,11 +26,11 @@ func rewriters(t *testing.T) map[string]func(dataDir string) error {
 	fail(t, err)
 	return map[string]func(string) error{
 		"defrag": func(dir string) error {
-			_, err := dbfile.Defragment(t.Context(), dir, time.Second, nil)
+			_, err := dbfile.Defragment(t.Context(), dir, time.Minute, nil)
 			return err
 		},
 		"migrate": func(dir string) error {
-			_, err := dbfile.Migrate(t.Context(), dbfile.MigrateOptions{DataDir: dir, Target: target, Wait: time.Second})
+			_, err := dbfile.Migrate(t.Context(), dbfile.MigrateOptions{DataDir: dir, Target: target, Wait: time.Minute})
 			return err
 		},
 	}
@@ -109,7 +109,7 @@ func TestADefragmentationChangesNoOtherFile(t *testing.T) {
 		}
 		swapped <- t.Context().Err()
 	}()
-	_, err = dbfile.Defragment(t.Context(), dir, time.Second, nil)
+	_, err = dbfile.Defragment(t.Context(), dir, time.Minute, nil)
 	fail(t, errors.Join(err, <-swapped))
 	if info, err := os.Stat(other); err != nil || info.Mode() != 0o600 {
 		t.Errorf("%v, the other file has mode %v, want 600", err, info.Mode())

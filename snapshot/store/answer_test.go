@@ -83,8 +83,8 @@ func TestAJoinThatFailsInsideItsAnswerIsRepeated(t *testing.T) {
 }
 
 func testStoresTellTheirTime(t *testing.T, s store.Store) {
-	put(t, s, "x", []byte("x"))
 	before := time.Now().Add(-2 * time.Second) // an HTTP date has no fractions
+	put(t, s, "x", []byte("x"))
 	now, err := s.Now(t.Context())
 	if err != nil || now.Before(before) || now.After(time.Now().Add(2*time.Second)) {
 		t.Errorf("%v, %v; want about %v", now, err, time.Now())

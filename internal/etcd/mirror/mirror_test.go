@@ -216,9 +216,7 @@ func TestAMirrorReconnectsOrEnds(t *testing.T) {
 	t.Parallel()
 	from := etcdtest.Start(t, embedded.Options{Members: 1})
 	to := etcdtest.Start(t, embedded.Options{Members: 1})
-	p := &pair{t: t, from: etcdtest.Client(t, from.Endpoints()...), to: etcdtest.Client(t, to.Endpoints()...), change: func(m *mirror.Mirror) {
-		m.Timeout = 2 * time.Second
-	}}
+	p := &pair{t: t, from: etcdtest.Client(t, from.Endpoints()...), to: etcdtest.Client(t, to.Endpoints()...), change: func(*mirror.Mirror) {}}
 	put(t, p.from, "a/1", "1")
 	p.during(func() {
 		p.same()
@@ -235,22 +233,22 @@ func TestAMirrorReconnectsOrEnds(t *testing.T) {
 			p.same()
 		}
 	})
-	p.change = func(m *mirror.Mirror) { m.Timeout, m.GiveUp = time.Second, 2*time.Second }
 	m := p.mirror()
 	etcdtest.Until(t, "both clusters, each answering in time", func(ctx context.Context) bool { _, err := m.Prepare(ctx); return err == nil })
 	from.Members[0].Stop()
+	m.Timeout, m.GiveUp = time.Second, 2*time.Second
 	if err := m.Run(t.Context()); !errors.Is(err, mirror.ErrLost) {
 		t.Errorf("a source that is gone: %v, want that it was given up", err)
 	}
 
 	// Whoever never gives up hears of it, and waits.
-	p.change = func(m *mirror.Mirror) { m.Timeout, m.GiveUp = time.Second, 0 }
 	m = p.mirror()
 	if err := from.Members[0].Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	etcdtest.Until(t, "both clusters", func(ctx context.Context) bool { _, err := m.Prepare(ctx); return err == nil })
 	from.Members[0].Stop()
+	m.Timeout, m.GiveUp = time.Second, 0
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	if err := m.Run(ctx); errors.Is(err, mirror.ErrLost) || ctx.Err() == nil {

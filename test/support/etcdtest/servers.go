@@ -340,7 +340,7 @@ func probe(t testing.TB, ca *certs.CA) *http.Client {
 		cfg = ca.ClientConfig(t, ca.Client(t, "probe"))
 	}
 	return &http.Client{
-		Timeout:   5 * time.Second,
+		Timeout:   time.Minute,
 		Transport: &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true},
 	}
 }

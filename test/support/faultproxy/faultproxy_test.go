@@ -138,7 +138,7 @@ func TestFaultsReachOpenConnectionsAndPass(t *testing.T) {
 	p := faultproxy.NewTCP(t, echo(t))
 	c := dial(t, p.Addr())
 	ask := func(answers int, patience time.Duration) error {
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetReadDeadline(time.Now().Add(patience))
 		if _, err := c.Write([]byte("a")); err != nil {
 			return err
 		}
@@ -183,6 +183,14 @@ func fetch(ctx context.Context, c *http.Client, method, url, body string) string
 	return fmt.Sprintf("%d %.20s", resp.StatusCode, got)
 }
 
+// giveUpAfterArrival ends a request a moment after the proxy has received it.
+func giveUpAfterArrival(ctx context.Context, p *faultproxy.HTTP, cancel func()) {
+	for len(p.Requests()) == 0 && ctx.Err() == nil {
+		time.Sleep(time.Millisecond)
+	}
+	time.AfterFunc(200*time.Millisecond, cancel)
+}
+
 func TestHTTPRules(t *testing.T) {
 	for name, tc := range map[string]struct {
 		rule    faultproxy.Rule
@@ -217,11 +225,10 @@ func TestHTTPRules(t *testing.T) {
 			}
 			var answers []string
 			for range tc.answers {
-				patience := time.Minute
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				if tc.rule.Stall && answers == nil {
-					patience = 200 * time.Millisecond
+					go giveUpAfterArrival(ctx, p, cancel)
 				}
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
 				answers = append(answers, fetch(ctx, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, tc.method, p.URL+"/a?uploads", body))
 				cancel()
 			}

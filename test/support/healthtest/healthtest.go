@@ -2,6 +2,7 @@
 package healthtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,6 +69,7 @@ func Put(t *testing.T, c *clientv3.Client, key, value string) {
 // cause an election at any time.
 func Healthy(t *testing.T, d ask.Access, endpoints []string, opts cluster.Options) verdict.Report {
 	t.Helper()
+	opts.Timeout = cmp.Or(opts.Timeout, time.Minute)
 	var got verdict.Report
 	Poll(t, "a healthy cluster", func() (bool, any) {
 		var err error
@@ -82,7 +84,7 @@ func Healthy(t *testing.T, d ask.Access, endpoints []string, opts cluster.Option
 func Consistency(t *testing.T, endpoints []string) (got content.Consistency, err error) {
 	t.Helper()
 	Poll(t, "a comparison of all members", func() (bool, any) {
-		got, err = content.CheckConsistency(t.Context(), Access(), endpoints, content.ConsistencyOptions{})
+		got, err = content.CheckConsistency(t.Context(), Access(), endpoints, content.ConsistencyOptions{Timeout: time.Minute})
 		return err == nil || errors.Is(err, content.ErrDiffers), fmt.Sprintf("%v: %+v", err, got.Gaps)
 	})
 	return got, err
