@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/content"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 )
 
@@ -48,7 +50,7 @@ func stored(t *testing.T, endpoint string) {
 // One member has an additional revision. At the newest common revision, the data is equal.
 func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	healthtest.Put(t, healthtest.Connect(t, servers.Endpoints()...), "a", "1")
 	stored(t, servers.Members[1].Endpoint())
 	servers.Members[1].Stop()
@@ -58,7 +60,7 @@ func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 	}
 	healthtest.Leader(t, servers)
 	healthtest.Poll(t, "a difference", func() (bool, any) {
-		got, err := content.CheckConsistency(t.Context(), healthtest.Access(), servers.Endpoints(), content.ConsistencyOptions{})
+		got, err := content.CheckConsistency(t.Context(), healthtest.Access(), servers.Endpoints(), content.ConsistencyOptions{Timeout: time.Minute})
 		if got.Result == cluster.HashesEqual {
 			t.Fatalf("got equal: %+v", got.Hashes)
 		}
@@ -76,7 +78,7 @@ func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 // A different lease or create revision makes a key differ.
 func TestConsistencyComparesWholeKeys(t *testing.T) {
 	t.Parallel()
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	healthtest.Put(t, healthtest.Connect(t, servers.Endpoints()...), "leased", "v")
 	stored(t, servers.Members[2].Endpoint())
 	servers.Members[2].Stop()

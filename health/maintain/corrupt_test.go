@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/healthtest"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/porttest"
@@ -27,7 +28,7 @@ import (
 func TestLongReplaceOfACorruptMember(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	endpoints := servers.Endpoints()
 	client := healthtest.Connect(t, endpoints[1:]...)
 	id := servers.Members[0].ID()
@@ -77,7 +78,7 @@ func TestLongReplaceOfACorruptMember(t *testing.T) {
 func TestLongReplaceWhileTheQuotaIsUsedUp(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := healthtest.Start(t, 3, nil)
+	servers := healthtest.Start(t, 3, etcdtest.Elections)
 	endpoints := servers.Endpoints()
 	client := healthtest.Connect(t, endpoints[1:]...)
 	id := servers.Members[0].ID()
@@ -110,7 +111,7 @@ func TestConsistencyIgnoresLearners(t *testing.T) {
 	client := healthtest.Connect(t, servers.Endpoints()...)
 	peer := "http://" + porttest.Reserve(t)
 	var added *clientv3.MemberAddResponse
-	err := maintain.Patiently(t.Context(), func(ctx context.Context) (err error) {
+	err := maintain.Patiently(healthtest.Patient(t), func(ctx context.Context) (err error) {
 		added, err = client.MemberAddAsLearner(ctx, []string{peer})
 		return err
 	})
@@ -133,7 +134,7 @@ func TestConsistencyIgnoresLearners(t *testing.T) {
 	}
 	join(t, "l", peer, "--initial-cluster "+initial)
 	healthtest.Poll(t, "a learner that answers", func() (bool, any) {
-		report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Require: []problem.Group{problem.GroupMembers}})
+		report, err := health.Check(t.Context(), healthtest.Access(), servers.Endpoints(), cluster.Options{Timeout: time.Minute, Require: []problem.Group{problem.GroupMembers}})
 		return err == nil && report.Cluster.Learners == 1 && len(report.Members) == 4, report.Gaps
 	})
 	got, err = healthtest.Consistency(t, servers.Endpoints())

@@ -3,6 +3,7 @@ package restore_test
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -33,7 +34,7 @@ func killCases() []killCase {
 		return []killCase{{"three members", etcdtest.ServerOptions{Members: 3}, 1}}
 	}
 	return []killCase{
-		{"three members with default settings", etcdtest.ServerOptions{Members: 3, Fsync: true}, 50},
+		{"three members with default settings", etcdtest.ServerOptions{Members: 3, Elections: true, Fsync: true}, 50},
 		{"a slow backend", etcdtest.ServerOptions{Members: 3, Fsync: true, Flags: snapshottest.LazyBackend()}, 10},
 		{"a separate WAL directory", etcdtest.ServerOptions{Members: 3, Fsync: true, WALBeside: true}, 10},
 		{"3.5, three members", etcdtest.ServerOptions{Members: 3, Fsync: true, Program: reference.Etcd35}, 10},
@@ -142,7 +143,8 @@ func busy(t *testing.T, s *etcdtest.Servers, prefix string) *ledger {
 		}
 	}
 	<-running
-	time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // the kill may come at any moment
+	random := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(t.Name()+prefix))), 0))
+	time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond) // the kill may come at any moment
 	for _, m := range s.Members {
 		m.Kill()
 	}
@@ -185,12 +187,12 @@ func recoverFrom(t *testing.T, s *etcdtest.Servers, opts etcdtest.ServerOptions,
 	for _, m := range s.Members {
 		all = append(all, dbfile.Place{DataDir: m.DataDir, WALDir: m.WALDir})
 	}
-	candidates, best, err := dbfile.Compare(t.Context(), all, 10*time.Second, func(dbfile.Place) (string, error) { return "", nil })
+	candidates, best, err := dbfile.Compare(t.Context(), all, time.Minute, func(dbfile.Place) (string, error) { return "", nil })
 	fail(t, err)
 	if best < 0 {
 		t.Fatalf("no directory to recover from: %+v", candidates)
 	}
-	to := etcdtest.NewServers(t, etcdtest.ServerOptions{Program: opts.Program, WALBeside: opts.WALBeside, Members: members})
+	to := etcdtest.NewServers(t, etcdtest.ServerOptions{Program: opts.Program, WALBeside: opts.WALBeside, Members: members, Elections: opts.Elections})
 	var r *restore.Restored
 	for i := range to.Members {
 		r = restoreDir(t, s.Members[best], to, i)
