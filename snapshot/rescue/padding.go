@@ -8,18 +8,8 @@ import (
 // If a disk loses the write of an overflow page, a long value continues on whatever that page had before. Often this was
 // the last page of another leaf, which bbolt has padded with zeros. We call a value with such zeros padded.
 //
-// A client may pad its values too. So these zeros count only on a disk that has also lost a part of its WAL, and they
+// A client may pad its values too, and the bytes do not tell which has happened. So these zeros only cause a doubt, and
 // never remove a record: a partial result keeps the value, and lists its key.
-
-// hasIncompleteWAL reports whether the WAL beside the database of a member is damaged, or ends before that database.
-func (f *file) hasIncompleteWAL() bool {
-	l := f.source.log
-	if l == nil || !f.isInstalled {
-		return false
-	}
-	isDamaged := len(l.Faults) > 0 && !l.EndsAsOnFullDisk()
-	return isDamaged || l.Last.Index < f.state.ConsistentIndex
-}
 
 // doubtOfPadding returns a doubt if the outcome has a padded value of its base, or "". If a checksum covers any padded
 // value, then a client pads its values, and the zeros prove nothing.

@@ -94,8 +94,6 @@ func (f *file) readRecords(ctx context.Context) (failed error) {
 		rec.isTorn = ending == mvccdb.OnForeignPage
 		if rec.isLong {
 			rec.blanks = uint16(min(bytes.Count(stored.Value, blank), math.MaxUint16))
-		}
-		if rec.isLong && f.hasIncompleteWAL() {
 			isPadded, err := f.HasPadding(stored)
 			failed = cmp.Or(failed, err)
 			rec.isPadded = isPadded

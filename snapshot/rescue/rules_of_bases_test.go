@@ -119,13 +119,26 @@ func TestRulesOfTrees(t *testing.T) {
 				s.doubtsKey("/long", withEditedWAL(s.test, s.directory(torn), endingAt(before)))
 			}
 		}},
+		{"a value ends on the last page of another leaf, and is older than an intact WAL", func(s *stage) {
+			s.do(longPutOf("/long", "long"))
+			s.purge()
+			s.put("/a")
+			torn := s.tables().changed(s.test, "/long", func(kv *mvccpb.KeyValue) { clear(kv.Value[len(kv.Value)-100:]) })
+			s.doubtsKey("/long", s.directory(s.file(torn)))
+		}},
 		{"no damage to the database: a client pads its values", func(s *stage) {
 			padded := longValueOf("long") + strings.Repeat("\x00", 100)
 			s.do(clientv3.OpPut("/old", padded))
 			s.purge()
 			s.put("/a")
-			s.accepts(s.file(s.tables()))
+			db := s.tables()
+			dir := s.directory(s.file(db)) // alone, it looks like that of the previous case
+			s.passesJudge(dir)
+			s.doubtsKey("/old", dir)
+			s.salvages("/old", dir)
+			s.rescues(rescue.Complete, dir, s.backup(db))
 			s.do(clientv3.OpPut("/new", padded))
+			s.accepts(s.file(s.tables()))
 			before := s.lastIndex()
 			s.put("/b")
 			s.rescues(rescue.Earlier, withEditedWAL(s.test, s.directory(s.file(s.tables())), endingAt(before)))
