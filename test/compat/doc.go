@@ -11,7 +11,10 @@
 //   - jobs.tar.gz has a machine with cron and one with systemd, each with a jobs.yaml, the state of its jobs, and their
 //     cron lines or units. It needs root, too. Releases before 5feb9816 had no such file. The state includes the
 //     records of "job apply" since 2d22cfcc, and those of chats and retries since 607bcea4. Since 7c3e6fbc, the
-//     machines have a second cluster with its repository, a chat for all jobs, and the records of their saves.
+//     machines have a second cluster with its repository, a chat for all jobs, and the records of their saves. Since
+//     2cedf295, one job has a cron expression.
+//   - alerts.tar.gz has a repository with a destroyed value, and one whose cluster has started empty and passed its old
+//     revision, since 2cedf295.
 //   - encryption.json has the files and the claim of an unfinished "secrets encrypt --rotate", since b30915ef. A
 //     test of node/encryption finishes it, because that package has imitated API servers.
 //

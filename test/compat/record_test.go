@@ -38,6 +38,7 @@ func TestRecord(t *testing.T) {
 	forgetOlderInterfaces(t)
 	writeLines(t, filepath.Join(release, "names.txt"), b.names(t))
 	recordStored(t, b, release)
+	recordAlerts(t, b, release)
 	recordCalls(t, b, release)
 	recordMachine(t, b, release)
 	recordJobs(t, b, release)

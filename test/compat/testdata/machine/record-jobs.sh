@@ -33,7 +33,7 @@ run_scheduled scan || [ $? = 3 ] # the Secret is not encrypted
 
 start_lab
 etcdkit snapshot init /var/backups/lab/ --context lab --endpoints http://127.0.0.1:22379 --schedule hourly
-etcdkit job set health-lab --kind health --context lab
+etcdkit job set health-lab --kind health --context lab --schedule '*/15 8-18 * * 1-5'
 etcdkit job set verify-lab --kind verify --repository @lab
 (umask 077 && echo http://127.0.0.1:22379/v3/maintenance/status >/etc/etcdkit/shared-chat-url)
 etcdkit job set --chat-url file:/etc/etcdkit/shared-chat-url
