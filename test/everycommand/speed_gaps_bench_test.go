@@ -15,7 +15,7 @@ import (
 const (
 	growthGoal     = 12      // times the CPU time, for ten times the input
 	refusalGoal    = 2       // the same for a file that must be refused at once
-	startGoal      = 1.15    // times the CPU time of etcdutl's start
+	startGoal      = 1.15    // times the CPU time of upstream's start
 	bytesGoal      = 1.3     // times the bytes of the range
 	allocationGoal = 2       // times the bytes that etcd allocates for upstream's command
 	retryGoal      = 3       // times the duration of the retries, which includes the pause before the last one

@@ -149,8 +149,8 @@ func listedRows() map[shape][]row {
 	}
 	return map[shape][]row{
 		startShape: {
-			{line: "version", upstream: utl},
-			{line: "version", upstream: utl, program: "etcdctl"},
+			{line: "version", upstream: ctl},
+			{line: "version", upstream: ctl, program: "etcdctl"},
 			{line: "version", upstream: utl, program: "etcdutl"},
 		},
 		keysShape: {
