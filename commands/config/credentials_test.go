@@ -30,7 +30,7 @@ import (
 func withPasswords(t *testing.T, members int) (*etcdtest.Servers, []string) {
 	t.Helper()
 	ca, password := certs.NewCA(t), filepath.Join(t.TempDir(), "password")
-	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: members, CA: ca, Flags: []string{"--bcrypt-cost=4"}})
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: members, Elections: true, CA: ca, Flags: []string{"--bcrypt-cost=4"}})
 	etcdtest.EnableAuth(t, etcdtest.ClientTLS(t, ca, nil, cluster.Endpoints()...), "root-secret", etcdtest.User{Name: "app", Password: "app-secret", Prefix: "app/"})
 	if err := os.WriteFile(password, []byte("root-secret\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 
 func TestATimeoutNamesTheLostQuorum(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.Start(t, embedded.Options{Members: 2})
+	cluster := etcdtest.Start(t, embedded.Options{Members: 2, Configure: etcdtest.Elections})
 	cluster.Members[0].Stop()
 	flags := " --command-timeout 500ms --endpoints " + strings.Join(cluster.Endpoints(), ",")
 	for line, reads := range map[string]bool{"get a": true, "member list": true, "put a b": false} {
@@ -26,7 +26,7 @@ func TestATimeoutNamesTheLostQuorum(t *testing.T) {
 
 func TestKubeAndDBReadFromASurvivor(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.Start(t, embedded.Options{Members: 2})
+	cluster := etcdtest.Start(t, embedded.Options{Members: 2, Configure: etcdtest.Elections})
 	client := etcdtest.Client(t, cluster.Endpoints()...)
 	const key = "/registry/configmaps/shop/app"
 	for k, value := range map[string]string{key: clitest.ConfigMap, "/registry/namespaces/shop": `{"kind":"Namespace","apiVersion":"v1","metadata":{"name":"shop"}}`} {

@@ -28,7 +28,7 @@ func awaitKey(t *testing.T, m *etcdtest.Server, key string) {
 
 func TestRankReadsTheWALOfALostDatabase(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	newest, other, older := servers.Members[0], servers.Members[1], servers.Members[2]
 	c := etcdtest.Client(t, newest.Endpoint)
 	put := func(key string) (revision int64) {
@@ -80,7 +80,7 @@ func TestRankNamesMembersThatWereRestoredFromDifferentData(t *testing.T) {
 		return file
 	}
 	usual, odd := snapshotOf("usual"), snapshotOf("odd")
-	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	for i, file := range []string{usual, usual, odd} {
 		m := servers.Members[i]
 		expect(t, 0, fmt.Sprintf("snapshot restore %s --data-dir %s --name %s --initial-cluster %s --initial-cluster-token t --bump-revision none",
@@ -105,7 +105,7 @@ func TestRankNamesMembersThatWereRestoredFromDifferentData(t *testing.T) {
 func TestLongRankNamesMembersThatATransactionMadeDiverge(t *testing.T) {
 	need.SecondTier(t)
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd36, Members: 2})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd36, Members: 2, Elections: true})
 	c := etcdtest.Client(t, servers.Endpoints()[0])
 	etcdtest.Fill(t, c, "a/", 1, 10)
 	etcdtest.Fill(t, c, "b/", 1, 10)

@@ -46,7 +46,7 @@ func paste(t *testing.T, endpoints, dir, line string) (string, error) {
 func TestLongTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--heartbeat-interval=500", "--election-timeout=5000"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	endpoints := strings.Join(servers.Endpoints(), ",")
 
 	servers.Members[1].Kill()

@@ -54,7 +54,7 @@ func TestLongMaintenanceUsesTheGivenTimeout(t *testing.T) {
 func TestLongWatchesOutlastARollingRestart(t *testing.T) {
 	need.SecondTier(t)
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, PeerProxies: true})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true, PeerProxies: true})
 	client := etcdtest.Client(t, servers.Endpoints()...)
 	write := func(key string) {
 		etcdtest.Until(t, "a write", func(ctx context.Context) bool {

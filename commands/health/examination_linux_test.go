@@ -185,7 +185,7 @@ func TestLargeAnswersThatGetLost(t *testing.T) {
 
 func TestAQuotaThatFillsASecondTime(t *testing.T) {
 	t.Parallel()
-	p := patientOf(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}})
+	p := patientOf(t, etcdtest.ServerOptions{Flags: smallQuota()})
 	for range 2 {
 		p.fill(2)
 		p.finds("--sample 1ms", "NOSPACE is active", "the history", "--auto-compaction-retention", "!live keys fill")
@@ -195,7 +195,7 @@ func TestAQuotaThatFillsASecondTime(t *testing.T) {
 
 func TestAFloodOfObjectsLeadsToItsWriter(t *testing.T) {
 	t.Parallel()
-	p := patientOf(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}})
+	p := patientOf(t, etcdtest.ServerOptions{Flags: smallQuota()})
 	for i := 0; ; i++ {
 		_, err := p.client.Put(clitest.Bounded(t), fmt.Sprint("/registry/configmaps/shop/report-", i), strings.Repeat("x", 20_000))
 		if etcd.Is(err, rpctypes.ErrNoSpace) {

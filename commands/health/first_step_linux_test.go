@@ -95,7 +95,7 @@ func TestLongTheFirstStepWorksForAFullLearner(t *testing.T) {
 func TestLongTheFirstStepWorksForTwoVoters(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	p := patientOf(t, etcdtest.ServerOptions{Members: 2})
+	p := patientOf(t, etcdtest.ServerOptions{Members: 2, Elections: true})
 	third := p.Join(t)
 	p.run(0, strings.NewReplacer("NAME", third.Name, "URL", third.PeerURL).Replace(p.firstStep("", "2 voters tolerate 0 failures")))
 	third.Start()
@@ -106,7 +106,7 @@ func TestLongTheFirstStepWorksForTwoVoters(t *testing.T) {
 func TestLongTheFirstStepWorksForVersions(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Program: reference.Etcd36})
+	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Elections: true, Program: reference.Etcd36})
 	upgrade := func(m *etcdtest.Server) {
 		m.Use(reference.Etcd37)
 		m.Start()
@@ -142,7 +142,7 @@ func TestLongTheFirstStepWorksForMembers(t *testing.T) {
 
 func TestLongTheFirstStepWorksForAlarmsAndDowngrades(t *testing.T) {
 	need.SecondTier(t)
-	p := newPatient(t)
+	p := newCalmPatient(t)
 	p.arm(0xabc, pb.AlarmType_CORRUPT)
 	p.run(0, p.firstStep("", "for a removed member"), "EQUAL")
 	p.run(0, "etcdkit put after disarm && etcdkit downgrade enable 3.6 --yes")

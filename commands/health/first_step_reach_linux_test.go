@@ -47,7 +47,7 @@ func TestLongTheFirstStepWorksForAMemberWithAnEmptyDisk(t *testing.T) {
 func TestLongTheFirstStepWorksForAForcedNewCluster(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	p := patientOf(t, etcdtest.ServerOptions{Members: 3, PeerProxies: true})
+	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Elections: true, PeerProxies: true})
 	p.run(0, "etcdkit move-leader m1")
 	m := p.Members[2]
 	m.Stop()

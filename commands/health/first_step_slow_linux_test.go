@@ -50,13 +50,13 @@ func repeat(t *testing.T, clients int, pause time.Duration, request func(context
 
 func TestLongTheFirstStepWorksForSlowReads(t *testing.T) {
 	need.SecondTier(t)
-	p := newPatient(t)
+	p := newCalmPatient(t)
 	p.opensTop(p.firstStep("--max-latency 1ns", "linearizable reads take", "FSYNC P99, and ROUND TRIPS P99 in panel 2"))
 }
 
 func TestLongTheFirstStepWorksForLeaderChanges(t *testing.T) {
 	need.SecondTier(t)
-	p := newPatient(t)
+	p := newCalmPatient(t)
 	repeat(t, 1, 700*time.Millisecond, func(context.Context) {
 		_ = clitest.Program(t, "etcdkit", p.Members[0].Endpoint, "move-leader --to-any").Run()
 	})
@@ -91,7 +91,7 @@ func TestLongTheFirstStepWorksForAnOverloadedMember(t *testing.T) {
 func TestLongTheFirstStepWorksForAMemberThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	p := patientOf(t, etcdtest.ServerOptions{Members: 3, PeerProxies: true})
+	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Elections: true, PeerProxies: true})
 	learner := p.Join(t)
 	p.add(p.client.MemberAddAsLearner, learner.PeerURL)
 	learner.Start()

@@ -17,7 +17,7 @@ import (
 
 func TestDisarmRefusesCorruptWhileTheDataDiffers(t *testing.T) {
 	t.Parallel()
-	p := patientOf(t, etcdtest.ServerOptions{Members: 3})
+	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	p.run(0, "etcdkit put key the-right-value")
 	p.run(0, "etcdkit check consistency --command-timeout 1m")
 	m, id := p.Members[2], p.status(2).Header.MemberId

@@ -306,7 +306,7 @@ func TestAnArchiveOfSeveralLogsIsRefused(t *testing.T) {
 // The logs are those of real servers, in the layout of a must-gather, with one run twice.
 func TestABundleOfAClusterWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--log-level=info"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true, Flags: []string{"--log-level=info"}})
 	m1, m2, m3 := servers.Members[0], servers.Members[1], servers.Members[2]
 	well, second, third := m1.Log(), m2.Log(), m3.Log()
 	m2.Kill()

@@ -141,7 +141,7 @@ func TestLongHealthWarnsOfCrashesButDoesNotWaitForThem(t *testing.T) {
 func TestLongHealthCountsElectionsButNotTransfers(t *testing.T) {
 	need.SecondTier(t)
 	t.Parallel()
-	n := newLoggedNode(t, 3, "--heartbeat-interval=500", "--election-timeout=5000") // a busy machine must not cause elections
+	n := newLoggedNode(t, 3) // calm, because only the planned elections may count
 	own := n.servers.Members[0]
 	var all []uint64
 	for _, m := range n.servers.Members {

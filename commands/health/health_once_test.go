@@ -66,7 +66,7 @@ func TestFirstAttemptsGetOneErrorWithTheNextStep(t *testing.T) {
 // The last member that runs cannot answer a login, but tells without one that it has no leader.
 func TestALostQuorumIsUnhealthyBehindAPassword(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	etcdtest.EnableAuth(t, etcdtest.Client(t, servers.Endpoints()...), "pw")
 	servers.Members[1].Stop()
 	servers.Members[2].Stop()

@@ -19,7 +19,7 @@ import (
 // finds the same: its newest patches then bring both together.
 func TestEtcdFindsWhatTheUpgradeWasRefusedFor(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true, Program: reference.Etcd3515, Flags: []string{"--snapshot-count=3"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Grows: true, Elections: true, Program: reference.Etcd3515, Flags: []string{"--snapshot-count=3"}})
 	s := &clitest.Session{T: t, Endpoint: servers.Endpoints()[0]}
 	m2 := servers.Join(t)
 	now := filepath.Join(t.TempDir(), "now.db")

@@ -56,7 +56,7 @@ func TestHealthWatchHasAPageOfItsOwn(t *testing.T) {
 func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	t.Parallel()
 	// The hung member is to be the only fault. On a busy machine, the others would also count slow requests.
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--warning-apply-duration=1h"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true, Flags: []string{"--warning-apply-duration=1h"}})
 	const line = "health --sample 1ms --max-latency 1m --command-timeout 3s"
 	servers.Members[2].Pause()
 	watch := pty.Start(t, 200, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line+" --watch 100ms"))
@@ -74,7 +74,7 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 func TestLongAdviceAvoidsAnEndpointThatHasDied(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
+	cluster := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Elections})
 	given := cluster.Endpoints()[0]
 	watch := pty.Start(t, 300, clitest.Program(t, "etcdkit", "", "health --sample 0 --max-latency 1m --watch 100ms --endpoints "+given))
 	clitest.Shows(t, watch, "3 of 3 voters alive")

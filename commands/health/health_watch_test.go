@@ -14,7 +14,7 @@ import (
 // death of the only one that the caller named.
 func TestHealthWatchPrintsEachChangeInAPipe(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--heartbeat-interval=500", "--election-timeout=5000"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var out clitest.LockedBuffer

@@ -11,7 +11,7 @@ import (
 
 func TestADeadMemberIsOneMemberByNameAndByAddress(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Grows: true})
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true, Grows: true})
 	names := strings.Split(strings.ReplaceAll(strings.Join(cluster.Endpoints(), ","), "127.0.0.1", "localhost"), ",")
 	run := func(line string, endpoints ...string) (int, string) {
 		code, out, errs := clitest.Kit(t, append(strings.Fields(line), "--command-timeout=1m", "--endpoints="+strings.Join(endpoints, ","))...)

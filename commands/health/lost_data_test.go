@@ -111,7 +111,7 @@ func TestHealthOnAWorkstationIsSilentAboutAStoreThatItCannotRead(t *testing.T) {
 
 func TestHealthNoticesAMemberThatHasStartedEmptyAndAlone(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	m := cluster.Members[0]
 	w := newWorkstation(t, "{url: "+t.TempDir()+"/}", m.Endpoint)
 	etcdtest.Fill(t, etcdtest.Client(t, m.Endpoint), "/app/", 200, 10)

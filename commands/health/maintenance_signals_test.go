@@ -162,7 +162,7 @@ func TestMemberReplaceGoesOnAfterAnEndAtEachStep(t *testing.T) {
 	for name, end := range ends() {
 		for old, dead := range map[string]bool{"a dead member": true, "a living member": false} {
 			t.Run(name+", "+old, func(t *testing.T) {
-				servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+				servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 				if dead {
 					servers.Members[0].Kill()
 				} else {

@@ -115,7 +115,7 @@ func TestTheVotersAreAskedOnTheNodeOfALearner(t *testing.T) {
 
 func TestTheOtherMembersAreAskedIfThatOfTheNodeIsDown(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	own := servers.Members[0]
 	describe, run := nodeOf(t, own)
 	describe(own.PeerURL)

@@ -27,14 +27,27 @@ type patient struct {
 
 const patientQuota = 4 << 20
 
+func smallQuota() []string {
+	return []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}
+}
+
+// newPatient has three members, any of which the test may stop.
 func newPatient(t *testing.T) *patient {
 	t.Parallel()
-	return patientOf(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}})
+	return patientOf(t, etcdtest.ServerOptions{Members: 3, Elections: true, Flags: smallQuota()})
+}
+
+func newCalmPatient(t *testing.T) *patient {
+	t.Parallel()
+	return patientOf(t, etcdtest.ServerOptions{Members: 3, Flags: smallQuota()})
 }
 
 func patientOf(t *testing.T, opts etcdtest.ServerOptions) *patient {
 	t.Helper()
-	opts.Grows = true // the advice can add members
+	opts.Grows = true      // the advice can add members
+	if opts.Members <= 1 { // a single voter has no rival, and waits for an election at each start
+		opts.Elections = true
+	}
 	servers := etcdtest.StartServers(t, opts)
 	return &patient{servers, t, etcdtest.Client(t, servers.Members[0].Endpoint), t.TempDir()}
 }

@@ -31,7 +31,7 @@ func wantNoTrace(t *testing.T, program reference.Program) {
 	client := ca.Client(t, "root")
 	for _, peerCA := range []*certs.CA{ca, certs.NewCA(t)} {
 		peer := peerCA.Server(t)
-		servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: program, Members: 2, CA: ca, ClientCerts: true, PeerTLS: true, Flags: []string{
+		servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: program, Members: 2, Elections: true, CA: ca, ClientCerts: true, PeerTLS: true, Flags: []string{
 			"--log-level=info", "--peer-cert-file", peer.CertFile, "--peer-key-file", peer.KeyFile, "--peer-trusted-ca-file", peerCA.File,
 		}})
 		m := servers.Members[0]

@@ -106,7 +106,7 @@ func TestMembersWithOneURLAreNotComparedWithThemselves(t *testing.T) {
 // one that is dead is not taken for the member behind the shared URL.
 func TestClusterVisitsMembersBehindASharedURL(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	shared := servers.Members[0].Endpoint
 	for _, m := range servers.Members[1:] {
 		m.AddFlags("--advertise-client-urls", shared+","+m.Endpoint)

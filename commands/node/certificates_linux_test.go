@@ -27,7 +27,7 @@ func TestBadCertificatesLeadToNoRestore(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
-	all := newCluster(t, 2, false)
+	all := newCluster(t, 2, false, "heartbeat-interval=500", "election-timeout=5000") // calm, because no member stops
 	m, other := all[0], all[1]
 	m.want(0, save)
 	other.reissue(-time.Minute, other.address)

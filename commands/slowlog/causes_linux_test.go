@@ -129,7 +129,8 @@ func (in *incident) start(members int, flags ...string) {
 	}
 	in.servers = etcdtest.StartServers(in.t, etcdtest.ServerOptions{
 		Program: in.program, Members: members, Fsync: true, PeerProxies: true, PeerDelay: in.peerDelay,
-		Flags: append(flags, "--log-level=info"),
+		Elections: true, // what etcd logs as slow depends on its timers
+		Flags:     append(flags, "--log-level=info"),
 	})
 }
 

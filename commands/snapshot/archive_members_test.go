@@ -20,7 +20,7 @@ import (
 func TestLongAnArchiveOutlivesItsOnlyEndpoint(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	servers, repo := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), t.TempDir()+"/"
+	servers, repo := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true}), t.TempDir()+"/"
 	args := []string{"etcdkit", "snapshot", "archive", repo, "--cluster", "--interval", "1s", "--endpoints", servers.Endpoints()[0]}
 	env := clitest.NewEnv(t, args, io.Discard, io.Discard)
 	ctx, stop := context.WithCancel(t.Context())

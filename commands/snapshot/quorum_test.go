@@ -14,7 +14,7 @@ import (
 // A job that saves an outdated backup must not look like a success, but the backup may be the last one.
 func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
 	cluster.Members[1].Kill()
 	repo := t.TempDir() + "/"
 	save := []string{"etcdkit", "--endpoints", cluster.Endpoints()[0], "--command-timeout", "2s", "snapshot", "save", repo, "--keep-last", "1"}
@@ -50,7 +50,7 @@ func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 // An operator must not inspect one backup and restore another.
 func TestLatestIsTheSameBackupInEveryCommand(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
 	repo := t.TempDir() + "/"
 	must := func(args ...string) {
 		if code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", cluster.Endpoints()[0]}, args...)...); code != 0 {

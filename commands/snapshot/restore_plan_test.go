@@ -189,7 +189,7 @@ func TestADamagedBackupLeadsToTheOneBefore(t *testing.T) {
 // The other nodes have their own data at the path of the source, and that may be newer.
 func TestThePlanForADataDirectoryKeepsTheDataOfTheOtherNodes(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	for _, m := range cluster.Members {
 		m.Stop()
 	}

@@ -66,7 +66,7 @@ func TestTopRunsCommandsOnTheClusterThatItShows(t *testing.T) {
 
 func TestTopListsObjectsWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
 	if _, err := etcdtest.Client(t, servers.Endpoints()[0]).Put(t.Context(), "/registry/configmaps/shop/a", `{"kind":"ConfigMap","apiVersion":"v1"}`); err != nil {
 		t.Fatal(err)
 	}

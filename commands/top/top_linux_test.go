@@ -24,7 +24,7 @@ import (
 
 func TestTopShowsAMemberThatIsKilled(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	given := servers.Members[2]
 	cmd := clitest.Program(t, "etcdkit", given.Endpoint, "top --interval 500ms --command-timeout 10s")
 	term := pty.Start(t, 80, cmd)
@@ -137,7 +137,7 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 // In a total outage, "no answer" replaces the role of each member. The view resumes when the members return.
 func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	cmd := clitest.Program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms --command-timeout 10s")
 	cmd.Env = append(cmd.Env, "NO_COLOR=1")
 	term := pty.Start(t, 100, cmd)
@@ -274,7 +274,7 @@ func TestHealthWatchPrintsLinesInTheBackground(t *testing.T) {
 
 func TestTopGoesOnWhileAMemberHangs(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	// The panels connect to the first endpoint.
 	endpoints := slices.Sorted(slices.Values(servers.Endpoints()))
 	hung := servers.Members[slices.Index(servers.Endpoints(), endpoints[0])]

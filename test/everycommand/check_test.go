@@ -59,7 +59,7 @@ func TestChecksKeepTheHistoryAndStayWithinTheQuota(t *testing.T) {
 // A member that was not compared is no agreement, though the others agree.
 func TestHashKVOfAClusterMissesTheDead(t *testing.T) {
 	t.Parallel()
-	c := etcdtest.Start(t, embedded.Options{Members: 3})
+	c := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Elections})
 	c.Members[2].Stop()
 	code, stdout, stderr := clitest.Kit(t, "endpoint", "hashkv", "--cluster", "--endpoints="+c.Members[0].Endpoint())
 	if code != 4 || !strings.Contains(stdout, "connection refused") || !strings.Contains(stderr, "2 members agree at revision") {

@@ -131,7 +131,7 @@ func TestAMistypedNewPasswordIsAskedAgain(t *testing.T) {
 // The member accepts the write, but cannot commit it.
 func TestCtrlCSaysThatAWriteMayHaveBeenApplied(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
 	servers.Members[1].Kill()
 	etcdtest.Until(t, "a write that is interrupted after it was sent", func(context.Context) bool {
 		cmd := clitest.Program(t, "etcdkit", servers.Endpoints()[0], "put a 1 --command-timeout 1m")

@@ -70,7 +70,7 @@ func TestCtrlCEndsAnEndlessCommandWithoutAnError(t *testing.T) {
 
 func TestAWaitForALostQuorumIsExplained(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
 	servers.Members[1].Kill()
 	for _, line := range []string{"kube get pods", "alarm recover"} {
 		pty.Start(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)).Wait("waiting for")

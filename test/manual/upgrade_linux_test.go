@@ -67,7 +67,7 @@ func newUpgrader(t *testing.T) *upgrader {
 	t.Helper()
 	dir := t.TempDir()
 	clitest.Installed(t, dir)
-	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35, Members: 3})
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35, Members: 3, Elections: true})
 	return &upgrader{t: t, page: guide.Follow(t, docs+"upgrade.md"), cluster: cluster, shell: &clitest.GuideShell{Dir: dir, Env: []string{
 		"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "XDG_STATE_HOME=" + dir + "/state", "ETCDKIT_CONFIG=" + dir + "/config.yaml",
 		"ETCDKIT_ENDPOINTS=" + strings.Join(cluster.Endpoints(), ","),

@@ -57,6 +57,8 @@ func startCluster(t testing.TB, etcd, dir string, sc Scenario) *cluster {
 	}
 	if len(c.members) == 1 { // a single member only waits for its own election; shorter ticks cost processor time all the time
 		flags = append([]string{"--heartbeat-interval=50", "--election-timeout=500"}, flags...)
+	} else { // with etcd's election timeout of a second, a busy machine causes elections
+		flags = append([]string{"--heartbeat-interval=500", "--election-timeout=5000"}, flags...)
 	}
 	for _, m := range c.members {
 		m.process = process.Start(t, process.Command{

@@ -65,8 +65,7 @@ func TestEtcdctlThreeMembers(t *testing.T) {
 		membership(),
 		inFormats("etcdctl move-leader {m2} --endpoints={ep}", "etcdctl move-leader {m1} --endpoints={ep}"),
 	)
-	// On a busy machine the default of a second has elections of its own accord.
-	parity.Scenario{Members: 3, Server: []string{"--election-timeout=5000"}, Lines: lines}.Run(t, programs(t), wanted())
+	parity.Scenario{Members: 3, Lines: lines}.Run(t, programs(t), wanted())
 }
 
 // membership adds a learner in each format and removes it again. Where it comes

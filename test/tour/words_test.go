@@ -36,8 +36,7 @@ func cluster(ts *testscript.TestScript, _ bool, args []string) {
 	if len(args) == 1 {
 		n, err := strconv.Atoi(args[0])
 		ts.Check(err)
-		// With etcd's second, a busy machine has elections of its own accord.
-		opts.Members, opts.Flags = n, []string{"--heartbeat-interval=500", "--election-timeout=5000"}
+		opts.Members = n
 	}
 	c := etcdtest.StartServers(ts.Value(tbKey{}).(testing.TB), opts)
 	ts.Setenv("ENDPOINTS", strings.Join(c.Endpoints(), ","))

@@ -85,7 +85,7 @@ func TestOneEndpointCostsNoRequest(t *testing.T) {
 // The client library would send some requests to a member without a leader, where they would time out.
 func TestAMemberThatIsCutOffGetsNoRequests(t *testing.T) {
 	t.Parallel()
-	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
+	cluster := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Elections})
 	cutOff, all := cluster.Members[0], cluster.Endpoints()
 	cutOff.SetCutOff(true)
 	asking := etcdtest.Client(t, all...)
