@@ -6,11 +6,11 @@ import (
 	"bytes"
 	"compress/gzip"
 	"compress/zlib"
-	"crypto/rand"
 	"encoding/json"
 	"hash/crc32"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -157,7 +157,7 @@ func TestOnlyDamageIsCalledDamage(t *testing.T) {
 	t.Parallel()
 	need.FirstTier(t)
 	snap, unknown := snapshottest.Kubernetes(), make([]byte, 10_001)
-	must(rand.Read(unknown))(t)
+	must(rand.NewChaCha8([32]byte{}).Read(unknown))(t)
 	packed, archive, stored := through(t, snap, gzip.NewWriter), zipped(t, snap, false), zipped(t, snap, true)
 	nested := snap
 	for range 5 {

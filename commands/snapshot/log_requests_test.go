@@ -21,7 +21,7 @@ func TestCommandsReadEachObjectOfAChangeLogOnce(t *testing.T) {
 	const segments = 30
 	server := s3test.Start(t, s3test.Options{})
 	server.Setenv(t)
-	s, dir, proxy, bucket := clitest.NewSession(t), t.TempDir(), faultproxy.NewHTTP(t, server.URL), "s3://"+server.Bucket(t)+"/r/"
+	s, dir, bucket := clitest.NewSession(t), t.TempDir(), "s3://"+server.Bucket(t)+"/r/"
 	do, folder := lineChecker(t, dir, s.Endpoint), store.NewFolder(dir+"/local")
 	s.Put("k", "0")
 	do(0, "snapshot save DIR/local/", "")
@@ -39,10 +39,10 @@ func TestCommandsReadEachObjectOfAChangeLogOnce(t *testing.T) {
 		"snapshot copy BUCKET DIR/copy/", "snapshot restore BUCKET@end --data-dir DIR/restored", "db get BUCKET@end k",
 		"snapshot verify BUCKET --chain", "db history BUCKET k",
 	} {
-		before := len(proxy.Requests())
+		proxy := faultproxy.NewHTTP(t, server.URL) // a request that a command has cancelled can arrive during the next command
 		do(0, strings.Replace(line, "BUCKET", bucket, 1)+" --s3-endpoint "+proxy.URL, "")
 		reads, repeated := map[string]bool{}, []string{}
-		for _, r := range proxy.Requests()[before:] {
+		for _, r := range proxy.Requests() {
 			if name := path.Base(r.URL.Path); r.Method == http.MethodGet && strings.HasPrefix(name, "000") {
 				if reads[name] {
 					repeated = append(repeated, name)
