@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -80,30 +80,34 @@ func TestNoCompletionsFromAnUnreachableCluster(t *testing.T) {
 	}
 }
 
-// distant counts the round trips of a client that sends its requests in rounds.
+const roundTrip = 50 * time.Millisecond
+
+// distant delays each request by a round trip on the clock of synctest. The real request runs outside the bubble,
+// while that clock stands still.
 type distant struct {
 	completions.Cluster
-	mu       sync.Mutex
-	answered chan struct{} // of the round that is on its way
-	rounds   int
+	outside func(request func(context.Context))
 }
 
-func (d *distant) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	d.mu.Lock()
-	if d.answered == nil {
-		d.answered = make(chan struct{})
-		d.rounds++
-		time.AfterFunc(50*time.Millisecond, func() {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			close(d.answered)
-			d.answered = nil
-		})
-	}
-	answered := d.answered
-	d.mu.Unlock()
-	<-answered
-	return d.Cluster.Get(ctx, key, opts...)
+func newDistant(t *testing.T, c completions.Cluster) distant {
+	requests, done := make(chan func(context.Context)), make(chan struct{})
+	t.Cleanup(func() { close(requests) })
+	go func() {
+		for request := range requests {
+			request(t.Context())
+			done <- struct{}{}
+		}
+	}()
+	return distant{c, func(request func(context.Context)) {
+		requests <- request
+		<-done
+	}}
+}
+
+func (d distant) Get(_ context.Context, key string, opts ...clientv3.OpOption) (resp *clientv3.GetResponse, err error) {
+	time.Sleep(roundTrip)
+	d.outside(func(ctx context.Context) { resp, err = d.Cluster.Get(ctx, key, opts...) })
+	return resp, err
 }
 
 // A prompt waits for one second, which is twenty round trips to a distant cluster.
@@ -126,10 +130,14 @@ func TestKeysAreCompletedInFewRoundTrips(t *testing.T) {
 	for i := range 200 {
 		want["/flat/"] = append(want["/flat/"], fmt.Sprintf("/flat/%06d", i))
 	}
-	for typed, want := range want {
-		d := &distant{Cluster: client}
-		if got, err := completions.Keys(t.Context(), d, typed); err != nil || !slices.Equal(got, want) || d.rounds > 12 {
-			t.Errorf("%s: got %q, %v after %d round trips; want %d words after 12 at most", typed, got, err, d.rounds, len(want))
+	d := newDistant(t, client)
+	synctest.Test(t, func(t *testing.T) {
+		for typed, want := range want {
+			began := time.Now()
+			got, err := completions.Keys(t.Context(), d, typed)
+			if rounds := int(time.Since(began) / roundTrip); err != nil || !slices.Equal(got, want) || rounds > 12 {
+				t.Errorf("%s: got %q, %v after %d round trips; want %d words after 12 at most", typed, got, err, rounds, len(want))
+			}
 		}
-	}
+	})
 }

@@ -1,23 +1,57 @@
 package snapshot_test
 
 import (
+	"context"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 )
+
+// loseQuorum kills the second of two members, and returns an endpoint of the first. There, a request that would wait for
+// quorum until its timeout fails at once.
+func loseQuorum(t *testing.T, cluster *etcdtest.Servers) (endpoint string) {
+	t.Helper()
+	cluster.Members[1].Kill()
+	return faultproxy.StartGRPC(t, cluster.Endpoints()[0], faultproxy.GRPCHooks{Before: func(_ context.Context, call faultproxy.Call) error {
+		if needsQuorum(call) {
+			return status.Error(codes.Aborted, "fault of a test") // the client does not retry it
+		}
+		return nil
+	}})
+}
+
+func needsQuorum(call faultproxy.Call) bool {
+	switch path.Base(call.Method) {
+	case "Status", "Snapshot", "Watch":
+		return false
+	case "Range", "RangeStream":
+		var read pb.RangeRequest
+		return proto.Unmarshal([]byte(call.Body), &read) != nil || !read.Serializable
+	case "MemberList":
+		var list pb.MemberListRequest
+		return proto.Unmarshal([]byte(call.Body), &list) != nil || list.Linearizable
+	}
+	return true
+}
 
 // A job that saves an outdated backup must not look like a success, but the backup may be the last one.
 func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
-	cluster.Members[1].Kill()
 	repo := t.TempDir() + "/"
-	save := []string{"etcdkit", "--endpoints", cluster.Endpoints()[0], "--command-timeout", "2s", "snapshot", "save", repo, "--keep-last", "1"}
+	save := []string{"etcdkit", "--endpoints", loseQuorum(t, cluster), "snapshot", "save", repo, "--keep-last", "1"}
 	if code, _, stderr := clitest.Run(t, save...); code != 0 || !strings.Contains(stderr, "quorum") {
 		t.Errorf("exit code %d, want a warning:\n%s", code, stderr)
 	}
@@ -51,17 +85,17 @@ func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 func TestLatestIsTheSameBackupInEveryCommand(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Elections: true})
-	repo := t.TempDir() + "/"
+	repo, endpoint := t.TempDir()+"/", cluster.Endpoints()[0]
 	must := func(args ...string) {
-		if code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", cluster.Endpoints()[0]}, args...)...); code != 0 {
+		if code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", endpoint}, args...)...); code != 0 {
 			t.Fatalf("%s: exit code %d:\n%s", args, code, stderr)
 		}
 	}
 	must("put", "k", "with quorum")
 	must("snapshot", "save", repo)
 	must("put", "k", "later")
-	cluster.Members[1].Kill()
-	must("--command-timeout", "2s", "snapshot", "save", repo)
+	endpoint = loseQuorum(t, cluster)
+	must("snapshot", "save", repo)
 	for _, source := range []string{repo, repo + "latest"} {
 		if _, stdout, stderr := clitest.Kit(t, "db", "get", source, "k"); !strings.Contains(stdout, "with quorum") || !strings.Contains(stderr, "skipped the newer backup") {
 			t.Errorf("%s:\n%s%s", source, stdout, stderr)
