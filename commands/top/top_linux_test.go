@@ -26,7 +26,7 @@ func TestTopShowsAMemberThatIsKilled(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	given := servers.Members[2]
-	cmd := clitest.Program(t, "etcdkit", given.Endpoint, "top --interval 500ms --command-timeout 10s")
+	cmd := clitest.Program(t, "etcdkit", given.Endpoint, "top --interval 500ms")
 	term := pty.Start(t, 80, cmd)
 	clitest.Shows(t, term, "3 of 3 voters alive")
 	term.Type("3") // writers
@@ -55,7 +55,7 @@ func TestTopOpensAnObjectAndHidesSecrets(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	client := etcdtest.Client(t, endpoint)
-	cmd := clitest.Program(t, "etcdkit", endpoint, "top --interval 500ms --command-timeout 10s --etcd-prefix /registry")
+	cmd := clitest.Program(t, "etcdkit", endpoint, "top --interval 500ms --etcd-prefix /registry")
 	term := pty.Start(t, 80, cmd)
 	clitest.Shows(t, term, "1 of 1 voter")
 	n := 0
@@ -138,7 +138,7 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
-	cmd := clitest.Program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms --command-timeout 10s")
+	cmd := clitest.Program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms")
 	cmd.Env = append(cmd.Env, "NO_COLOR=1")
 	term := pty.Start(t, 100, cmd)
 	clitest.Shows(t, term, "3 of 3 voters alive")
