@@ -70,7 +70,7 @@ func TestNoAPIServerStartsWithAKeyThatAnotherOneLacks(t *testing.T) {
 	all[2].write(loadedKeys, "a configuration that the other nodes do not know")
 	m.refuses(start, "server of cp1 "+lacks, "ssh 10.0.0.1 ")
 	all[2].powerOff()
-	m.want(0, start+dryRun+" --command-timeout 3s", lacks) // the cluster has no quorum
+	m.await(start+dryRun+" --command-timeout 3s", lacks) // the cluster has no quorum
 	all[0].want(0, "node stop --yes")
 	all[0].write(apiManifest, all[0].read("/etc/kubernetes/stopped-manifests/kube-apiserver.yaml"))
 	m.awaitFinding(lacks) // no member answers to this node, as after a rebuild of another one

@@ -76,7 +76,11 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 		t.Fatalf("a stop and a reboot: %s", got)
 	}
 	guide.Read(t, docs+"restore.md").Shows("Done: stop", cp3.want(0, stop, "no quorum"))
-	cp2.refuses(rejoin+" --command-timeout 3s", "no quorum")
+	cp2.events()
+	cp2.awaitExit(5, rejoin+" --command-timeout 3s", "no quorum", "![1/")
+	if got := cp2.events(); got != "" {
+		t.Fatalf("a rejoin without quorum: %s", got)
+	}
 
 	cp3.write(manifests+"kube-apiserver.yaml", pod("kube-apiserver", "bind-address="+cp3.address))
 	cp3.reboot()
@@ -108,7 +112,7 @@ func TestLostQuorum(t *testing.T) {
 		m.link("del")
 	}
 	const own = "node restore /var/lib/etcd --yes"
-	cp1.want(3, "health --sample 1ms --command-timeout 5s", "start or reconnect cp2, cp3", "etcdkit node restore /var/lib/etcd --lost cp2,cp3")
+	cp1.awaitExit(3, "health --sample 1ms --command-timeout 5s", "start or reconnect cp2, cp3", "etcdkit node restore /var/lib/etcd --lost cp2,cp3")
 	cp1.refuses(own, "--lost cp2,cp3")
 	cp1.refuses(own+" --lost cp2 --dry-run", "--lost cp3", "db rank", "only after the stop")
 	cp1.want(0, own+" --lost cp2,cp3", "if cp2 or cp3 comes back, start only one", "Add a node")

@@ -45,10 +45,23 @@ func TestTourOfNodeRestartThatKeepsTheQuorum(t *testing.T) {
 	cp1.refuses(restart, "only 1 of 3 voters", "on cp3, first bring etcd back", "etcdkit node restart --force")
 	cp1.refuses("node restart --force", "no quorum and serves no requests", "although the cluster has no quorum")
 	cp1.restarts(ofPods, restart+" --force")
+	cp3.restarts("+etcd +api", restart, "!no quorum yet")
+	wantVoters(t, "first", all...)
+}
 
+// A member without quorum stays silent, so these restarts wait for real timeouts.
+func TestLongRestartsWithoutQuorum(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	cp1, cp2, cp3 := all[0], all[1], all[2]
+	cp3.interrupt(restart, 4)
+	cp2.await(theLock, "!restart")
 	cp2.want(0, stop)
-	cp1.want(0, restart+" --command-timeout 3s", "[5/5]", "cannot take the maintenance lock", "the cluster has no quorum yet")
-	cp3.restarts("+etcd +api", restart+" --command-timeout 3s", "!no quorum yet")
+	cp1.want(0, restart, "[5/5]", "cannot take the maintenance lock", "the cluster has no quorum yet")
+	cp3.restarts("+etcd +api", restart, "!no quorum yet")
 	cp2.restarts("+etcd +api", restart, "!quorum")
 	wantVoters(t, "first", all...)
 }
@@ -108,7 +121,7 @@ func TestARestartChecksTheStartFirst(t *testing.T) {
 	if !hasAll(out, []string{"this node may be stopped", "run the same command again", "etcdkit node start"}) {
 		t.Fatal("an interrupted restart does not say how to go on")
 	}
-	m.want(0, restart+" --command-timeout 3s")
+	m.want(0, restart)
 	m.want(0, "get state", "first")
 
 	m.want(0, stop)

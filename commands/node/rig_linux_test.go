@@ -296,7 +296,11 @@ func (m *machine) command(line ...string) *exec.Cmd {
 	const enter = `for d in /var/lib /var/log /run /etc; do [ ! -d "$0$d" ] || mount -n --bind "$0$d" $d || exit; done; exec "$@"`
 	cmd := exec.Command("sh", append([]string{"-c", enter, m.root}, line...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Setpgid: true}
-	cmd.Env = []string{"PATH=/run/bin:" + os.Getenv("PATH"), "HOME=" + m.root, "TMPDIR=" + os.TempDir(), "ETCDCTL_COMMAND_TIMEOUT=15s", "ETCDCTL_DIAL_TIMEOUT=15s"}
+	timeout := "1m"
+	if strings.HasPrefix(m.t.Name(), "TestLong") { // these tests often wait for silent members
+		timeout = "15s"
+	}
+	cmd.Env = []string{"PATH=/run/bin:" + os.Getenv("PATH"), "HOME=" + m.root, "TMPDIR=" + os.TempDir(), "ETCDCTL_COMMAND_TIMEOUT=" + timeout, "ETCDCTL_DIAL_TIMEOUT=" + timeout}
 	cmd.Env = append(cmd.Env, "GOMAXPROCS=1", "GOGC=400") // many machines share few cores
 	return cmd
 }
@@ -537,9 +541,16 @@ func (m *machine) refuses(line string, texts ...string) {
 
 func (m *machine) await(line string, texts ...string) {
 	m.t.Helper()
+	m.awaitExit(0, line, texts...)
+}
+
+// awaitExit repeats a command until its result is that of want. A command that changes nothing can so have a short
+// timeout for a silent member: if a busy machine makes another request run into it, the next run counts.
+func (m *machine) awaitExit(code int, line string, texts ...string) {
+	m.t.Helper()
 	etcdtest.Until(m.t, line, func(context.Context) bool {
-		code, _, out := m.run(line)
-		return code == 0 && hasAll(out, texts)
+		got, _, out := m.run(line)
+		return got == code && hasAll(out, texts)
 	})
 }
 

@@ -94,7 +94,7 @@ func faultyStates() []faultyState {
 			must(m.t, os.RemoveAll(m.root+"/var/lib/etcd/member"))
 		}, []use{
 			{line: quickHealth, code: 3, texts: []string{"has stored nothing in /var/lib/etcd", "etcdkit node rejoin"}},
-			{line: "snapshot save --cluster /var/lib/backups/ --command-timeout 5s"},
+			{line: "snapshot save --cluster /var/lib/backups/"},
 			{line: "node rejoin --dry-run"},
 		}},
 	}
