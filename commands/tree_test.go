@@ -137,7 +137,7 @@ func TestLongACommandInTopLeavesNoMemoryBehind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := &cli.Env{Out: io.Discard, Err: io.Discard, Now: time.Now, Environ: []string{"ETCDKIT_CONFIG=none", "ETCDKIT_ENDPOINTS=" + endpoint}}
+	env := &cli.Env{Out: io.Discard, Err: io.Discard, Now: time.Now, Environ: []string{"ETCDKIT_CONFIG=none", "ETCDKIT_ENDPOINTS=" + endpoint, "ETCDKIT_COMMAND_TIMEOUT=2m"}}
 	a, flags := app.New("etcdkit", cli.Native, env), pflag.NewFlagSet("top", pflag.ContinueOnError)
 	a.RunWith = runWith
 	a.Global.Bind(flags, cli.Native)

@@ -139,26 +139,26 @@ func TestLongThePeersChangeFromHTTPToHTTPS(t *testing.T) {
 			}
 		}
 		restartAll("http")
-		n.await(0, lenient, "HEALTHY: ", "3 of 3")
+		n.await(0, impatient, "HEALTHY: ", "3 of 3")
 		restartAll("https")
-		n.await(4, lenient, "its member list has http://10.0.0.1:2380, http://10.0.0.2:2380, http://10.0.0.3:2380", "!other members first", "!waits for")
+		n.await(4, impatient, "its member list has http://10.0.0.1:2380, http://10.0.0.2:2380, http://10.0.0.3:2380", "!other members first", "!waits for")
 
 		restartAll("http")
-		n.await(0, lenient, "HEALTHY: ", "3 of 3")
+		n.await(0, impatient, "HEALTHY: ", "3 of 3")
 		restart(1, "https")
-		n.await(0, lenient, "DEGRADED", "with https, but the member list has http://10.0.0.1:2380", "--peer-urls https://10.0.0.1:2380")
+		n.await(0, impatient, "DEGRADED", "with https, but the member list has http://10.0.0.1:2380", "--peer-urls https://10.0.0.1:2380")
 		n.kill(servers[3]) // otherwise n2 could join through it
 		delete(servers, 3)
 		restart(2, "https")
 		restart(3, "https")
-		n.await(3, lenient, "quorum is lost", "etcd runs on n2 and n3", "that the member list has", "!--peer-urls", "!resume")
+		n.await(3, impatient, "quorum is lost", "etcd runs on n2 and n3", "that the member list has", "!--peer-urls", "!resume")
 
 		restartAll("http")
-		n.await(0, lenient, "HEALTHY: ", "3 of 3")
+		n.await(0, impatient, "HEALTHY: ", "3 of 3")
 		for i := 1; i <= 3; i++ {
 			n.await(0, fmt.Sprintf("member update n%d --yes --peer-urls https://10.0.0.%[1]d:2380", i))
 			restart(i, "https")
-			n.await(0, lenient+" --strict", "3 of 3")
+			n.await(0, impatient+" --strict", "3 of 3")
 		}
 	})
 }
@@ -182,7 +182,7 @@ func TestLongAPeerConnectsFromAnotherAddress(t *testing.T) {
 					}
 					n.etcd(flags)
 				}
-				n.await(4, lenient, "a peer certificate lacks an address", "not 10.0.0.1", "although its peers answer", "!other members first")
+				n.await(4, impatient, "a peer certificate lacks an address", "not 10.0.0.1", "although its peers answer", "!other members first")
 			})
 		})
 	}

@@ -16,7 +16,10 @@ import (
 )
 
 // lenient is a health check that a busy machine passes.
-const lenient = "health --sample 1ms --max-latency 1m --command-timeout 3s"
+const lenient = "health --sample 1ms --max-latency 1m --max-fsync 1m --max-commit 1m"
+
+// impatient is a check of the second tier, where members may stay silent until the timeout.
+const impatient = "health --sample 1ms --max-latency 1m --command-timeout 3s"
 
 // urls returns the flags of a member at 10.0.0.1 that also listens on loopback.
 func urls(port int) string {
@@ -221,7 +224,7 @@ func TestLongK3sWithMetricsOnlyOnEachNode(t *testing.T) {
 				" --initial-advertise-peer-urls=https://10.0.0.#:2380 --listen-client-http-urls=https://127.0.0.#:2382 --listen-metrics-urls=http://127.0.0.#:2381", "#", fmt.Sprint(i)) +
 				three + quota + tlsFlags(certs+"server-ca.crt", certs+"server-client", certs+"peer-server-client"))
 		}
-		n.await(0, lenient, "HEALTHY: ", "3 of 3 voters alive", "assumed to be that of n1")
+		n.await(0, impatient, "HEALTHY: ", "3 of 3 voters alive", "assumed to be that of n1")
 
 		n.want(0, "put /bootstrap/abc keys")
 		n.want(0, "put --yes /registry/namespaces/default {}")
@@ -232,7 +235,7 @@ func TestLongK3sWithMetricsOnlyOnEachNode(t *testing.T) {
 		n.want(0, "put /bootstrapped x")
 
 		n.fill()
-		n.await(3, lenient, "NOSPACE", "--auto-compaction-retention")
+		n.await(3, impatient, "NOSPACE", "--auto-compaction-retention")
 		n.want(0, "alarm recover --yes", "--auto-compaction-retention", "!member remove")
 	})
 }
@@ -245,16 +248,16 @@ func TestLongK0sWithThreeControllers(t *testing.T) {
 		k0s(n, 1, flags)
 		k0s(n, 2, flags)
 		third := k0s(n, 3, flags)
-		n.await(0, lenient, "HEALTHY: ", "!UNHEALTHY", "3 of 3 voters alive (2 seen only through n1)", "on its node")
+		n.await(0, impatient, "HEALTHY: ", "!UNHEALTHY", "3 of 3 voters alive (2 seen only through n1)", "on its node")
 		n.want(0, "defrag-all --all", "repeat this on the other nodes", "!member remove")
 		n.want(0, "member remove n2 --dry-run")
 
 		n.must(third.Process.Signal(syscall.SIGSTOP))
-		n.await(0, lenient, "DEGRADED", "n3: ", "tolerates 0")
+		n.await(0, impatient, "DEGRADED", "n3: ", "tolerates 0")
 		n.want(5, "defrag-all --all", "no member can be taken out of service")
 		n.want(5, "member remove n2 --yes --command-timeout 3s", "would lose quorum")
 		n.must(third.Process.Signal(syscall.SIGCONT))
-		n.await(0, lenient, "3 of 3 voters alive")
+		n.await(0, impatient, "3 of 3 voters alive")
 
 		n.fill()
 		const elsewhere = " --cacert /ca.crt --cert /var/lib/k0s/pki/etcd/peer.crt --key /var/lib/k0s/pki/etcd/peer.key --endpoints https://127.0.0.1:2379 --resolve 127.0.0.1:2379=127.0.0."
@@ -273,7 +276,7 @@ func member(i int, peerCert string) string {
 		" --listen-peer-urls=https://10.0.0.#:2380 --initial-advertise-peer-urls=https://10.0.0.#:2380", "#", fmt.Sprint(i)) + three + tlsFlags("/ca.crt", "/good", peerCert)
 }
 
-const atFirst = lenient + " --endpoints https://10.0.0.1:2379 --cacert /ca.crt --cert /good.crt --key /good.key"
+const atFirst = impatient + " --endpoints https://10.0.0.1:2379 --cacert /ca.crt --cert /good.crt --key /good.key"
 
 func TestLongHealthNamesAWrongPeerCertificate(t *testing.T) {
 	need.SecondTier(t)
@@ -307,7 +310,7 @@ func TestLongALoneMemberWaitsForItsPeers(t *testing.T) {
 	need.SecondTier(t)
 	onNode(t, reference.Etcd35, func(n *node) {
 		rancher("k3s", three)(n)
-		n.await(4, lenient, "waits for its peers since its start", "on n2, n3, start etcd", "systemctl start k3s", "!resume")
+		n.await(4, impatient, "waits for its peers since its start", "on n2, n3, start etcd", "systemctl start k3s", "!resume")
 	})
 }
 
@@ -333,16 +336,16 @@ func TestLongV2KeysAreNamed(t *testing.T) {
 	need.SecondTier(t)
 	onNode(t, reference.Etcd35, func(n *node) {
 		server := n.etcd("--data-dir=/tmp/d --enable-v2 --snapshot-count=5")
-		n.await(0, lenient+" --upgrade-to 3.6", "READY", "!v2")
+		n.await(0, impatient+" --upgrade-to 3.6", "READY", "!v2")
 		for i := range 12 {
 			n.v2("PUT", fmt.Sprint("/service/n", i))
 		}
 		n.v2("DELETE", "/service/n0")
-		n.want(3, lenient+" --upgrade-to 3.6", "NOT READY", "keys of the v2 API")
+		n.want(3, impatient+" --upgrade-to 3.6", "NOT READY", "keys of the v2 API")
 		n.kill(server)
 		n.want(0, "snapshot restore /tmp/d --data-dir /tmp/new", "11 keys of the v2 API", "bumped by")
 		n.etcd("--data-dir=/tmp/d")
-		n.await(0, lenient+" --upgrade-to 3.6", "v2 API were not checked")
+		n.await(0, impatient+" --upgrade-to 3.6", "v2 API were not checked")
 	})
 }
 

@@ -120,11 +120,11 @@ func TestLongTheFirstStepWorksForASlowDisk(t *testing.T) {
 		n.write("/etc/systemd/system/etcd.service", "ExecStart=/bin/etcd "+flags)
 		n.etcd(flags, "ETCD_UNSAFE_NO_FSYNC=false")
 		n.await(0, "put key value")
-		step := n.firstStep(0, lenient+" --sample 1ms --max-fsync 1ns --min-events 2", "DEGRADED", "WAL fsyncs take about")
+		step := n.firstStep(0, impatient+" --sample 1ms --max-fsync 1ns --min-events 2", "DEGRADED", "WAL fsyncs take about")
 		client := etcdtest.Client(t, "127.0.0.1:2379")
 		repeat(t, 1, 20*time.Millisecond, func(ctx context.Context) { _, _ = client.Put(ctx, "key", "") })
 		for flags, finding := range map[string]string{"--max-fsync 1ns --max-commit 1m": "WAL fsync p99", "--max-fsync 1m --max-commit 1ns": "backend commit p99"} {
-			if busy := n.firstStep(0, lenient+" --sample 500ms --min-events 2 "+flags, finding); busy != step {
+			if busy := n.firstStep(0, impatient+" --sample 500ms --min-events 2 "+flags, finding); busy != step {
 				t.Errorf("%s: %q, want %q", finding, busy, step)
 			}
 		}

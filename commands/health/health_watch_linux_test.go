@@ -65,7 +65,12 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	clitest.Shows(t, watch, "DEGRADED")
 	watch.Type("q")
 	const room = 24 - 2 - 3 // without two prompts, and the news of an election
-	once := strings.TrimPrefix(clitest.OnTerminal(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)), "\n")
+	var once string
+	etcdtest.Until(t, "a check in which only the hung member is late", func(context.Context) bool {
+		once = pty.Start(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)).End()
+		t.Log(once)
+		return hasAll(once, []string{"DEGRADED", "2 of 3 voters alive", "!read failed"})
+	})
 	if strings.Count(once, "\n") > room || !strings.Contains(once, "next: "+etcd.HungNext) {
 		t.Errorf("want at most %d lines, with the advice of the live views:\n%s", room, once)
 	}

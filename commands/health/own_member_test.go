@@ -81,12 +81,13 @@ func TestAHealthyClusterShowsItsRoutineLinesOnlyOnRequest(t *testing.T) {
 	own := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0]
 	describe, run := nodeOf(t, own)
 	describe(own.PeerURL)
+	const health = "health --max-latency 1m --max-fsync 1m --max-commit 1m"
 	const found, fewSyncs = "on this node: ", "fewer than 50 syncs"
-	if out := run(0, "health", "\nHEALTHY"); strings.Contains(out, found) || strings.Contains(out, fewSyncs) {
+	if out := run(0, health, "\nHEALTHY"); strings.Contains(out, found) || strings.Contains(out, fewSyncs) {
 		t.Errorf("the report has routine lines:\n%s", out)
 	}
 	for format, want := range map[string]int{"wide": 1, "json": 0} {
-		if out := run(0, "health -o "+format, fewSyncs); strings.Count(out, found) != want {
+		if out := run(0, health+" -o "+format, fewSyncs); strings.Count(out, found) != want {
 			t.Errorf("-o %s does not say %d times which etcd was found:\n%s", format, want, out)
 		}
 	}

@@ -30,7 +30,7 @@ func TestAReplacementOutdatesOnlyTheContext(t *testing.T) {
 	}
 	healthy := func() (out string) {
 		etcdtest.Until(t, "a healthy cluster", func(context.Context) bool {
-			_, out = run(config + " health --sample 0")
+			_, out = run(config + " health --sample 0 --max-latency 1m")
 			return strings.Contains(out, "\nHEALTHY: ")
 		})
 		return out

@@ -35,9 +35,9 @@ func wantNoTrace(t *testing.T, program reference.Program) {
 			"--log-level=info", "--peer-cert-file", peer.CertFile, "--peer-key-file", peer.KeyFile, "--peer-trusted-ca-file", peerCA.File,
 		}})
 		m := servers.Members[0]
-		check := func() {
+		check := func(timeouts ...string) {
 			before := len(m.Log())
-			clitest.Kit(t, "health", "--endpoints", m.Endpoint, "--cacert", ca.File, "--cert", client.CertFile, "--key", client.KeyFile, "--dial-timeout=1s", "--command-timeout=1s")
+			clitest.Kit(t, append([]string{"health", "--endpoints", m.Endpoint, "--cacert", ca.File, "--cert", client.CertFile, "--key", client.KeyFile}, timeouts...)...)
 			for line := range strings.Lines(m.Log()[before:]) {
 				if strings.Contains(line, "rejected connection") && (strings.Contains(line, "tls: ") || strings.Contains(line, "x509: ")) {
 					t.Errorf("%s has logged %s", program, line)
@@ -50,7 +50,7 @@ func wantNoTrace(t *testing.T, program reference.Program) {
 		m.Kill()
 		m.Launch()
 		etcdtest.Until(t, "the peer port", func(context.Context) bool { return strings.Contains(m.Log()[before:], "serving peer traffic") })
-		check()
+		check("--dial-timeout=1s", "--command-timeout=1s") // nothing answers a client
 		m.Kill()
 	}
 }

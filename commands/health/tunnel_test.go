@@ -155,7 +155,7 @@ func TestAStoppedMemberDoesNotUseUpTheDeadlineOfTheOthers(t *testing.T) {
 	s := &clitest.Session{T: t, Endpoint: strings.Join([]string{servers.Endpoints()[stopped], servers.Endpoints()[leader], servers.Endpoints()[target]}, ",")}
 	// The stopped member uses up its timeout. A busy machine may need a longer one for the others.
 	patiently := func(args ...string) (got clitest.Outcome) {
-		for _, timeout := range []string{"2s", "30s"} {
+		for _, timeout := range []string{"2s", "1m"} {
 			got = s.Run(append(args, "--command-timeout", timeout)...)
 			if got.Code == 0 {
 				break

@@ -33,7 +33,7 @@ func TestLongAReplacementStartsItsOwnCluster(t *testing.T) {
 			"ETCD_TRUSTED_CA_FILE=/ca.crt\nETCD_CLIENT_CERT_AUTH=true\nETCD_CERT_FILE=/good.crt\nETCD_KEY_FILE=/good.key\n"+
 			"ETCD_PEER_TRUSTED_CA_FILE=/ca.crt\nETCD_PEER_CERT_FILE=/good.crt\nETCD_PEER_KEY_FILE=/good.key\n")
 		first = n.etcd(member(1, "/good") + alone)
-		const onFirst = lenient + " --discover default"
+		const onFirst = impatient + " --discover default"
 		n.await(0, onFirst, "HEALTHY: ", "1 of 1")
 		// Here, all addresses belong to one host, so the connections of n2 do not come from its own.
 		call, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IP{10, 0, 0, 2}}}).Dial("tcp", "10.0.0.1:2380")
@@ -42,8 +42,8 @@ func TestLongAReplacementStartsItsOwnCluster(t *testing.T) {
 		n.want(0, onFirst, "HEALTHY: ") // n2 does not list this node
 
 		n.await(0, "member add n1 --learner --peer-urls https://10.0.0.1:2380"+atSecond)
-		n.await(3, lenient+atSecond, "ANOTHER CLUSTER answers at https://10.0.0.1:2380", "the same ID", "!never started")
-		n.await(3, lenient+atSecond+" --resolve 10.0.0.1:2380=127.0.0.1:1", "ANOTHER CLUSTER answers at https://10.0.0.1:2379")
+		n.await(3, impatient+atSecond, "ANOTHER CLUSTER answers at https://10.0.0.1:2380", "the same ID", "!never started")
+		n.await(3, impatient+atSecond+" --resolve 10.0.0.1:2380=127.0.0.1:1", "ANOTHER CLUSTER answers at https://10.0.0.1:2379")
 		call, err = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IP{10, 0, 0, 2}}}).Dial("tcp", "10.0.0.1:2380")
 		n.must(err)
 		defer call.Close()
@@ -53,7 +53,7 @@ func TestLongAReplacementStartsItsOwnCluster(t *testing.T) {
 		n.kill(first)
 		n.must(os.RemoveAll("/tmp/1"))
 		n.etcd(member(1, "/good") + alone + ",n2=https://10.0.0.2:2380 --initial-cluster-state=existing")
-		n.want(0, lenient+atSecond+" --wait 1m", "HEALTHY: ", "!ANOTHER")
+		n.want(0, impatient+atSecond+" --wait 1m", "HEALTHY: ", "!ANOTHER")
 	})
 }
 
@@ -62,7 +62,7 @@ func TestLongAWaitingMemberNamesItsPeers(t *testing.T) {
 	for _, server := range []reference.Program{reference.Etcd35, reference.Etcd37} {
 		t.Run(server.Version(), func(t *testing.T) {
 			onNode(t, server, func(n *node) {
-				const check = lenient + " --command-timeout 1s --endpoints 127.0.0.1:2379"
+				const check = impatient + " --command-timeout 1s --endpoints 127.0.0.1:2379"
 				flags := func(i, host int) string {
 					return fmt.Sprintf("--name=n%d --data-dir=/tmp/%[1]d --listen-client-urls=http://127.0.0.%[1]d:2379 --advertise-client-urls=http://127.0.0.%[1]d:2379"+
 						" --listen-peer-urls=http://10.0.0.%d:2380 --initial-advertise-peer-urls=http://10.0.0.%[2]d:2380", i, host) + strings.ReplaceAll(three, "https", "http")
@@ -115,6 +115,6 @@ func TestLongALostQuorumBehindAPasswordGetsTheUsualSteps(t *testing.T) {
 		n.want(0, "auth enable --yes"+all)
 		n.kill(servers[1])
 		n.kill(servers[2])
-		n.await(3, lenient+all+" --user root:pw", "UNHEALTHY: quorum is lost", "etcd runs on 1 of 3 voters", "next: on n2, n3, start etcd", "!--endpoints is correct")
+		n.await(3, impatient+all+" --user root:pw", "UNHEALTHY: quorum is lost", "etcd runs on 1 of 3 voters", "next: on n2, n3, start etcd", "!--endpoints is correct")
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
@@ -57,7 +56,7 @@ func TestCompletionOffersWhatExists(t *testing.T) {
 		offersAll := func(context.Context) bool {
 			out.Reset()
 			env := clitest.NewEnv(t, args, &out, io.Discard)
-			env.Environ, env.CompletionTimeout = append(env.Environ, "ETCDKIT_ENDPOINTS="+endpoint), time.Minute
+			env.Environ = append(env.Environ, "ETCDKIT_ENDPOINTS="+endpoint)
 			code := commands.Main(t.Context(), append(args, typed), env)
 			offered := strings.Fields(out.String())
 			return code == 0 && !slices.ContainsFunc(strings.Fields(want), func(word string) bool { return !slices.Contains(offered, word) })
@@ -86,7 +85,7 @@ func TestBashCompletesWithoutThePackage(t *testing.T) {
 			COMP_LINE=$1 COMP_POINT=${#1} COMP_WORDS=($2) COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
 			__start_etcdkit 2>errors; printf '<%s>' "${COMPREPLY[@]}"; grep 'not found' errors`, "bash", line, words)
 			cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "ETCDKIT_ENDPOINTS=" + endpoint, "ETCDKIT_CONFIG=none"}
-			cmd.Env = append(cmd.Env, clitest.CompletionVariable+"=1m")
+			cmd.Env = append(cmd.Env, clitest.Patient()...)
 			out, _ := cmd.CombinedOutput() // grep finds nothing
 			if strings.Contains(string(out), "not found") {
 				t.Fatalf("%s: got %s", line, out)

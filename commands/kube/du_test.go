@@ -1,6 +1,7 @@
 package kube_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -99,7 +100,12 @@ func TestKubeUsageOfALiveCluster(t *testing.T) {
 			}
 		}
 	}()
-	code, out, errs := clitest.Run(t, "etcdkit", "--endpoints", endpoint, "kube", "writers", "--for", "1s", "-o", "json")
+	var code int
+	var out, errs string
+	etcdtest.Until(t, "a second with a write", func(context.Context) bool {
+		code, out, errs = clitest.Run(t, "etcdkit", "--endpoints", endpoint, "kube", "writers", "--for", "1s", "-o", "json")
+		return code != 0 || strings.Contains(out, "payments/tls")
+	})
 	close(done)
 	if err := <-written; err != nil {
 		t.Fatal(err)

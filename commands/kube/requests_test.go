@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
@@ -116,7 +115,7 @@ func TestACustomResourceNeedsOnlyTheLikelyDefinitions(t *testing.T) {
 		}
 		var out clitest.LockedBuffer
 		env := clitest.NewEnv(t, args, &out, &out)
-		env.Environ, env.CompletionTimeout = append(env.Environ, "ETCDKIT_ENDPOINTS="+s.Endpoint), time.Minute
+		env.Environ = append(env.Environ, "ETCDKIT_ENDPOINTS="+s.Endpoint)
 		commands.Main(t.Context(), append([]string{"etcdkit"}, args...), env)
 		bytes := sum.bytes.Swap(0)
 		if !strings.Contains(out.String(), tc.want) || (bytes > 200_000 && !tc.readsAll) {

@@ -312,7 +312,7 @@ func TestSecretsScanAsksTheKMSPlugin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			config := filepath.Join(t.TempDir(), "enc.yaml")
 			text := "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n- resources: [secrets]\n" +
-				"  providers: [{kms: {name: vault, apiVersion: v2, timeout: 30s, endpoint: 'unix://" + tc.socket + "'}}]\n"
+				"  providers: [{kms: {name: vault, apiVersion: v2, timeout: 2m, endpoint: 'unix://" + tc.socket + "'}}]\n"
 			if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}

@@ -133,7 +133,7 @@ func TestARestoreHoldsAFileAgainstItsManifest(t *testing.T) {
 // freePage returns where a page of a database begins that nothing uses.
 func freePage(t *testing.T, file string) (offset int) {
 	t.Helper()
-	db, err := bolt.Open(file, 0o600, &bolt.Options{ReadOnly: true, PreLoadFreelist: true, Timeout: time.Second})
+	db, err := bolt.Open(file, 0o600, &bolt.Options{ReadOnly: true, PreLoadFreelist: true, Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

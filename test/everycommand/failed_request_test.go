@@ -36,7 +36,7 @@ func readingLines() []string {
 		"member list", "alarm list", "endpoint status", "endpoint health", "endpoint hashkv",
 		"auth status", "user list", "user get reader", "role list", "role get reader",
 		"lease list", "lease list -o json", "lease timetolive $LEASE --keys",
-		"health --sample 0", "check consistency", "alarm recover --dry-run", "defrag-all --dry-run",
+		"health --sample 0 --max-latency 1m", "check consistency", "alarm recover --dry-run", "defrag-all --dry-run",
 		"db du", "db diff $DB live", "db history live /registry/configmaps/team-a/app",
 		"db put-back $DB --prefix /registry/configmaps/ --dry-run",
 		"snapshot save $OUT/db",

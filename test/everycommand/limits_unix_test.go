@@ -59,7 +59,7 @@ func TestEveryInputHasALimit(t *testing.T) {
 		var stderr strings.Builder
 		env := clitest.NewEnv(t, nil, &stderr, &stderr)
 		env.In = &endless{}
-		env.Environ = []string{"HOME=" + dir, "ETCDKIT_ENDPOINTS=" + s.Endpoint, "AWS_EC2_METADATA_DISABLED=true", "AWS_SHARED_CREDENTIALS_FILE=" + huge}
+		env.Environ = append(clitest.Patient(), "HOME="+dir, "ETCDKIT_ENDPOINTS="+s.Endpoint, "AWS_EC2_METADATA_DISABLED=true", "AWS_SHARED_CREDENTIALS_FILE="+huge)
 		args := strings.Fields(strings.NewReplacer("HUGE", huge, "DIR", dir).Replace("etcdkit " + line))
 		if code := commands.Main(t.Context(), args, env); code == 0 || !strings.Contains(stderr.String(), want) {
 			t.Errorf("%s: exit code %d, %.300q; want %q", line, code, stderr.String(), want)

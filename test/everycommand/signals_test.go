@@ -122,7 +122,7 @@ func TestTheFirstSignalEndsAReadThatBlocks(t *testing.T) {
 		{"user", "add", "bob", "--new-user-password-file", fifo},
 	} {
 		cmd := exec.CommandContext(clitest.Bounded(t), program, line...)
-		cmd.Env = []string{"HOME=" + dir, "ETCDCTL_ENDPOINTS=" + s.Endpoint}
+		cmd.Env = append(clitest.Patient(), "HOME="+dir, "ETCDCTL_ENDPOINTS="+s.Endpoint)
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}

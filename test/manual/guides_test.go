@@ -121,7 +121,7 @@ func newGuideShell(t *testing.T, cluster *etcdtest.Servers) *clitest.GuideShell 
 	sh := &clitest.GuideShell{Dir: dir, Recipient: identity.Recipient().String(), Env: []string{
 		"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "XDG_STATE_HOME=" + dir + "/state", "DIR=" + cluster.Members[0].DataDir,
 		"ETCDKIT_ENDPOINTS=" + strings.Join(cluster.Endpoints(), ","),
-		"ETCDKIT_COMMAND_TIMEOUT=1m", // for a loaded machine
+		"ETCDKIT_COMMAND_TIMEOUT=1m", "ETCDKIT_DIAL_TIMEOUT=1m", // for a loaded machine
 	}}
 	for _, line := range []string{ // what guides take for granted
 		"etcdkit snapshot save backup.db",

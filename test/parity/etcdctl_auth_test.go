@@ -52,7 +52,7 @@ func credentials() []parity.Line {
 	var lines []parity.Line
 	for _, as := range []string{"", " --user=root:rootpw", " --user=root --password=rootpw", " --user=root:wrong", " --user=nobody:x", " --user=u2:pw", " --user=u3:pw3", " --user=root", " --password=x", " --user=", " --auth-jwt-token=junk", " --user=root:rootpw --auth-jwt-token=junk", " --user=root:rootpw --password=x"} {
 		for _, cmd := range []string{"get foo", "put foo 2", "member list", "endpoint health", "endpoint status", "user list", "auth status", "lease list", "alarm list", "defrag"} {
-			lines = append(lines, parity.L("etcdctl "+cmd+as+" --command-timeout=3s"))
+			lines = append(lines, parity.L("etcdctl "+cmd+as))
 		}
 	}
 	lines = sample(lines)

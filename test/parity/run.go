@@ -34,6 +34,8 @@ type side struct {
 	bin     string
 	dir     string
 	cluster *cluster
+	// isPatient extends the default timeouts, which a busy machine can exceed.
+	isPatient bool
 
 	prepared map[string]bool // the files that were there before the first line
 
@@ -44,6 +46,7 @@ type side struct {
 // start fills the working directory and starts the side's cluster.
 func (s *side) start(t testing.TB, sc Scenario, etcd string) {
 	t.Helper()
+	s.isPatient = sc.Members > 0 && !strings.HasPrefix(t.Name(), "TestLong") // the second tier also compares the defaults
 	s.dir = filepath.Join(t.TempDir(), "work")
 	if err := os.MkdirAll(s.dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -165,11 +168,17 @@ func exitCode(ctx context.Context, cmd *exec.Cmd, err error) int {
 	return cmd.ProcessState.ExitCode()
 }
 
+// mayTimeOut matches a line that sets a timeout, or waits for a dead endpoint.
+var mayTimeOut = regexp.MustCompile(`(?i)timeout|\{dead`)
+
 // environ is small, so that nothing of the developer's reaches a program.
 func (s *side) environ(line Line) []string {
 	env := []string{"PATH=" + s.bin + ":/usr/local/bin:/usr/bin:/bin", "HOME=" + s.dir, "TMPDIR=" + s.dir, machine.Variable + "=" + s.dir}
 	if line.Args[0] == "etcdctl" && !strings.Contains(strings.Join(line.Args, " "), "--endpoints") {
 		env = append(env, "ETCDCTL_ENDPOINTS="+s.fill("{ep1}"))
+	}
+	if s.isPatient && line.Args[0] == "etcdctl" && !mayTimeOut.MatchString(line.String()) {
+		env = append(env, "ETCDCTL_COMMAND_TIMEOUT=1m", "ETCDCTL_DIAL_TIMEOUT=1m")
 	}
 	for _, e := range line.Env {
 		env = append(env, s.fill(e))

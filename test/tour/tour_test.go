@@ -48,7 +48,7 @@ func setUp(env *testscript.Env, upstreamEtcdutl string) error {
 	env.Vars = append(env.Vars, machinetest.Environ(machinetest.New(env.T().(testing.TB)))...)
 	env.Setenv("HOME", env.WorkDir)
 	env.Setenv("XDG_STATE_HOME", env.WorkDir+"/state")
-	env.Setenv("ETCDCTL_COMMAND_TIMEOUT", clitest.Patience)
+	env.Vars = append(env.Vars, clitest.Patient()...)
 	env.Setenv("UPSTREAM_ETCDUTL", upstreamEtcdutl)
 	// A real Kubernetes keyspace.
 	snapshot, err := filepath.Abs("../../test/support/snapshottest/testdata/kubernetes.db")

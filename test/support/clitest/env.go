@@ -22,21 +22,28 @@ func NewEnv(t *testing.T, args []string, out, errs io.Writer) *cli.Env {
 	t.Helper()
 	env := &cli.Env{In: strings.NewReader(""), Out: out, Err: errs, Now: time.Now, Environ: Environ(t, args)}
 	env.Machine = machine.Root(env.Getenv(machine.Variable))
+	env.CompletionTimeout = completionTimeout(env)
 	return env
 }
 
-// Environ is the environment of a command line in a test: an empty machine, an empty home, and
-// patience. etcdctl refuses the variable beside the flag.
+// Environ is the environment of a command line in a test: an empty machine, an empty home, and patience.
 func Environ(t *testing.T, args []string) []string {
 	t.Helper()
 	env := append(machinetest.Environ(machinetest.New(t)), "HOME="+t.TempDir(), "XDG_STATE_HOME="+t.TempDir())
+	return append(env, Patient(args...)...)
+}
+
+// Patient returns the variables that give a command line Patience, apart from the time limits that it sets itself.
+// etcdctl refuses a variable beside its flag.
+func Patient(args ...string) []string {
+	env := []string{CompletionVariable + "=" + Patience}
 	hasFlag := func(name string) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, name) })
 	}
 	if !hasFlag("--command-timeout") {
 		env = append(env, "ETCDCTL_COMMAND_TIMEOUT="+Patience)
 	}
-	if hasFlag("--user") && !hasFlag("--dial-timeout") { // a login has the time limit of a connection
+	if !hasFlag("--dial-timeout") { // a login has the time limit of a connection
 		env = append(env, "ETCDCTL_DIAL_TIMEOUT="+Patience)
 	}
 	return env

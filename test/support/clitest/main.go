@@ -29,8 +29,8 @@ func Main(m *testing.M) {
 			_ = os.Setenv(machine.Variable, machine.Root("").Path("/")) // it fails only for an invalid name
 		}
 		env := cli.System()
-		env.GRPCLog = grpclog.SetLoggerV2                                            // as main does
-		env.CompletionTimeout, _ = time.ParseDuration(os.Getenv(CompletionVariable)) // without it, the default applies
+		env.GRPCLog = grpclog.SetLoggerV2 // as main does
+		env.CompletionTimeout = completionTimeout(env)
 		start := time.Now()
 		code := commands.Main(context.Background(), settings.TakeArgs(), env)
 		if time.Since(start) > time.Second { // the search would double the time of the thousands of short commands
@@ -56,6 +56,11 @@ func (m withoutLeaks) Run() int { return leaks.Check(m.M.Run()) }
 
 // CompletionVariable gives the completion of a program under test another time limit.
 const CompletionVariable = "TEST_COMPLETION_TIMEOUT"
+
+func completionTimeout(env *cli.Env) time.Duration {
+	timeout, _ := time.ParseDuration(env.Getenv(CompletionVariable)) // without it, the default applies
+	return timeout
+}
 
 // Bounded ends a process that a test would wait for for ever.
 func Bounded(t *testing.T) context.Context {

@@ -3,6 +3,7 @@ package clitest
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func Program(t *testing.T, name, endpoints, line string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), self, strings.Fields(line)...)
 	cmd.Args[0] = name
 	home := t.TempDir()
-	cmd.Env = []string{"HOME=" + home, "XDG_STATE_HOME=" + home, "TERM=xterm", strings.ToUpper(name) + "_ENDPOINTS=" + endpoints, "ETCDCTL_COMMAND_TIMEOUT=" + Patience}
-	cmd.Env = append(cmd.Env, machinetest.Environ(machinetest.New(t))...)
+	cmd.Env = []string{"HOME=" + home, "XDG_STATE_HOME=" + home, "TERM=xterm", strings.ToUpper(name) + "_ENDPOINTS=" + endpoints}
+	cmd.Env = slices.Concat(cmd.Env, Patient(cmd.Args...), machinetest.Environ(machinetest.New(t)))
 	return cmd
 }

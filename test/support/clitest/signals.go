@@ -23,7 +23,7 @@ func (s *Session) WatchFrom(script string) (*exec.Cmd, *LockedBuffer) {
 	Installed(s.T, dir)
 	out := &LockedBuffer{}
 	cmd := exec.CommandContext(Bounded(s.T), "sh", "-c", script)
-	cmd.Env = []string{"HOME=" + dir, "PATH=" + dir + ":" + os.Getenv("PATH"), "ETCDCTL_ENDPOINTS=" + s.Endpoint}
+	cmd.Env = append(Patient(), "HOME="+dir, "PATH="+dir+":"+os.Getenv("PATH"), "ETCDCTL_ENDPOINTS="+s.Endpoint)
 	cmd.Stdout = out
 	if err := cmd.Start(); err != nil {
 		s.T.Fatal(err)
