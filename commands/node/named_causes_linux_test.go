@@ -43,7 +43,7 @@ func TestDamagedNodesWithoutQuorumAreSentToTheIntactOne(t *testing.T) {
 		m.write(db, strings.Repeat("\x00", 8192)+m.read(db)[8192:])
 	}
 	all[0].awaitReport("", func(report string) bool { return strings.Contains(report, "on cp3, make a new cluster from its data") })
-	all[0].want(3, lenientHealth, "its data directory is damaged", "etcdkit node restore /var/lib/etcd", "!node rejoin", "!snapshot rescue")
+	all[0].awaitExit(3, lenientHealth+" --command-timeout 5s", "its data directory is damaged", "etcdkit node restore /var/lib/etcd", "!node rejoin", "!snapshot rescue")
 	all[2].want(0, "node restore /var/lib/etcd --yes")
 	all[0].want(0, rejoin+" --endpoints https://"+all[2].address+":2379")
 	wantVoters(t, "first", all[0], all[2])

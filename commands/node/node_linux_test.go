@@ -129,7 +129,7 @@ func TestLostQuorum(t *testing.T) {
 			"on cp2, cp3, set the old data aside, and join cp1: etcdkit node rejoin", "!--force")
 	}
 	cp3.want(0, stop)
-	cp2.want(3, lenientHealth, "a restore has replaced this cluster", "!node restore")
+	cp2.awaitExit(3, lenientHealth+" --command-timeout 5s", "a restore has replaced this cluster", "!node restore")
 	cp2.want(0, rejoin)
 	wantVoters(t, "first", cp1, cp2)
 	cp2.refuses(rejoin, "no quorum without this node", "member remove")

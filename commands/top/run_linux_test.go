@@ -70,7 +70,7 @@ func TestTopListsObjectsWithoutQuorum(t *testing.T) {
 	if _, err := etcdtest.Client(t, servers.Endpoints()[0]).Put(t.Context(), "/registry/configmaps/shop/a", `{"kind":"ConfigMap","apiVersion":"v1"}`); err != nil {
 		t.Fatal(err)
 	}
-	term := pty.Start(t, 100, clitest.Program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms --etcd-prefix /registry"))
+	term := pty.Start(t, 100, clitest.Program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms --command-timeout 1m --etcd-prefix /registry"))
 	clitest.Shows(t, term, "2 of 2 voters alive")
 	servers.Members[1].Kill()
 	for _, step := range [][2]string{{"", "quorum is lost"}, {":cm\r", "configmaps  1 object"}, {"", "It may be outdated"}, {"y", "kind: ConfigMap"}} {

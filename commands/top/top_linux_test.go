@@ -26,7 +26,7 @@ func TestTopShowsAMemberThatIsKilled(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	given := servers.Members[2]
-	cmd := clitest.Program(t, "etcdkit", given.Endpoint, "top --interval 500ms")
+	cmd := clitest.Program(t, "etcdkit", given.Endpoint, "top --interval 500ms --command-timeout 1m")
 	term := pty.Start(t, 80, cmd)
 	clitest.Shows(t, term, "3 of 3 voters alive")
 	term.Type("3") // writers
