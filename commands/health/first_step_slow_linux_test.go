@@ -50,13 +50,13 @@ func repeat(t *testing.T, clients int, pause time.Duration, request func(context
 
 func TestLongTheFirstStepWorksForSlowReads(t *testing.T) {
 	need.SecondTier(t)
-	p := newPatient(t)
+	p := newCalmPatient(t)
 	p.opensTop(p.firstStep("--max-latency 1ns", "linearizable reads take", "FSYNC P99, and ROUND TRIPS P99 in panel 2"))
 }
 
 func TestLongTheFirstStepWorksForLeaderChanges(t *testing.T) {
 	need.SecondTier(t)
-	p := newPatient(t)
+	p := newCalmPatient(t)
 	repeat(t, 1, 700*time.Millisecond, func(context.Context) {
 		_ = clitest.Program(t, "etcdkit", p.Members[0].Endpoint, "move-leader --to-any").Run()
 	})
@@ -91,7 +91,7 @@ func TestLongTheFirstStepWorksForAnOverloadedMember(t *testing.T) {
 func TestLongTheFirstStepWorksForAMemberThatIsCutOff(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	p := patientOf(t, etcdtest.ServerOptions{Members: 3, PeerProxies: true})
+	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Elections: true, PeerProxies: true})
 	learner := p.Join(t)
 	p.add(p.client.MemberAddAsLearner, learner.PeerURL)
 	learner.Start()
@@ -120,11 +120,11 @@ func TestLongTheFirstStepWorksForASlowDisk(t *testing.T) {
 		n.write("/etc/systemd/system/etcd.service", "ExecStart=/bin/etcd "+flags)
 		n.etcd(flags, "ETCD_UNSAFE_NO_FSYNC=false")
 		n.await(0, "put key value")
-		step := n.firstStep(0, lenient+" --sample 1ms --max-fsync 1ns --min-events 2", "DEGRADED", "WAL fsyncs take about")
+		step := n.firstStep(0, impatient+" --sample 1ms --max-fsync 1ns --min-events 2", "DEGRADED", "WAL fsyncs take about")
 		client := etcdtest.Client(t, "127.0.0.1:2379")
 		repeat(t, 1, 20*time.Millisecond, func(ctx context.Context) { _, _ = client.Put(ctx, "key", "") })
 		for flags, finding := range map[string]string{"--max-fsync 1ns --max-commit 1m": "WAL fsync p99", "--max-fsync 1m --max-commit 1ns": "backend commit p99"} {
-			if busy := n.firstStep(0, lenient+" --sample 500ms --min-events 2 "+flags, finding); busy != step {
+			if busy := n.firstStep(0, impatient+" --sample 500ms --min-events 2 "+flags, finding); busy != step {
 				t.Errorf("%s: %q, want %q", finding, busy, step)
 			}
 		}

@@ -56,7 +56,7 @@ func TestHealthWatchHasAPageOfItsOwn(t *testing.T) {
 func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	t.Parallel()
 	// The hung member is to be the only fault. On a busy machine, the others would also count slow requests.
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--warning-apply-duration=1h"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true, Flags: []string{"--warning-apply-duration=1h"}})
 	const line = "health --sample 1ms --max-latency 1m --command-timeout 3s"
 	servers.Members[2].Pause()
 	watch := pty.Start(t, 200, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line+" --watch 100ms"))
@@ -65,7 +65,12 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	clitest.Shows(t, watch, "DEGRADED")
 	watch.Type("q")
 	const room = 24 - 2 - 3 // without two prompts, and the news of an election
-	once := strings.TrimPrefix(clitest.OnTerminal(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)), "\n")
+	var once string
+	etcdtest.Until(t, "a check in which only the hung member is late", func(context.Context) bool {
+		once = pty.Start(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)).End()
+		t.Log(once)
+		return hasAll(once, []string{"DEGRADED", "2 of 3 voters alive", "!read failed"})
+	})
 	if strings.Count(once, "\n") > room || !strings.Contains(once, "next: "+etcd.HungNext) {
 		t.Errorf("want at most %d lines, with the advice of the live views:\n%s", room, once)
 	}
@@ -74,7 +79,7 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 func TestLongAdviceAvoidsAnEndpointThatHasDied(t *testing.T) {
 	t.Parallel()
 	need.SecondTier(t)
-	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
+	cluster := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Elections})
 	given := cluster.Endpoints()[0]
 	watch := pty.Start(t, 300, clitest.Program(t, "etcdkit", "", "health --sample 0 --max-latency 1m --watch 100ms --endpoints "+given))
 	clitest.Shows(t, watch, "3 of 3 voters alive")

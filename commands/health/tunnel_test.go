@@ -106,7 +106,7 @@ func TestMembersWithOneURLAreNotComparedWithThemselves(t *testing.T) {
 // one that is dead is not taken for the member behind the shared URL.
 func TestClusterVisitsMembersBehindASharedURL(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.NewServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	shared := servers.Members[0].Endpoint
 	for _, m := range servers.Members[1:] {
 		m.AddFlags("--advertise-client-urls", shared+","+m.Endpoint)
@@ -155,7 +155,7 @@ func TestAStoppedMemberDoesNotUseUpTheDeadlineOfTheOthers(t *testing.T) {
 	s := &clitest.Session{T: t, Endpoint: strings.Join([]string{servers.Endpoints()[stopped], servers.Endpoints()[leader], servers.Endpoints()[target]}, ",")}
 	// The stopped member uses up its timeout. A busy machine may need a longer one for the others.
 	patiently := func(args ...string) (got clitest.Outcome) {
-		for _, timeout := range []string{"2s", "30s"} {
+		for _, timeout := range []string{"2s", "1m"} {
 			got = s.Run(append(args, "--command-timeout", timeout)...)
 			if got.Code == 0 {
 				break

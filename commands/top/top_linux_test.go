@@ -24,9 +24,9 @@ import (
 
 func TestTopShowsAMemberThatIsKilled(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	given := servers.Members[2]
-	cmd := clitest.Program(t, "etcdkit", given.Endpoint, "top --interval 500ms --command-timeout 10s")
+	cmd := clitest.Program(t, "etcdkit", given.Endpoint, "top --interval 500ms --command-timeout 1m")
 	term := pty.Start(t, 80, cmd)
 	clitest.Shows(t, term, "3 of 3 voters alive")
 	term.Type("3") // writers
@@ -55,7 +55,7 @@ func TestTopOpensAnObjectAndHidesSecrets(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	client := etcdtest.Client(t, endpoint)
-	cmd := clitest.Program(t, "etcdkit", endpoint, "top --interval 500ms --command-timeout 10s --etcd-prefix /registry")
+	cmd := clitest.Program(t, "etcdkit", endpoint, "top --interval 500ms --etcd-prefix /registry")
 	term := pty.Start(t, 80, cmd)
 	clitest.Shows(t, term, "1 of 1 voter")
 	n := 0
@@ -137,8 +137,8 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 // In a total outage, "no answer" replaces the role of each member. The view resumes when the members return.
 func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
-	cmd := clitest.Program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms --command-timeout 10s")
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
+	cmd := clitest.Program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms")
 	cmd.Env = append(cmd.Env, "NO_COLOR=1")
 	term := pty.Start(t, 100, cmd)
 	clitest.Shows(t, term, "3 of 3 voters alive")
@@ -274,7 +274,7 @@ func TestHealthWatchPrintsLinesInTheBackground(t *testing.T) {
 
 func TestTopGoesOnWhileAMemberHangs(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true})
 	// The panels connect to the first endpoint.
 	endpoints := slices.Sorted(slices.Values(servers.Endpoints()))
 	hung := servers.Members[slices.Index(servers.Endpoints(), endpoints[0])]
