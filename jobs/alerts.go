@@ -61,7 +61,7 @@ func (d Directory) SetChat(ctx context.Context, reference string, opts Options) 
 	if err != nil {
 		return nil, invalid(err)
 	}
-	change := &Installation{Form: scheduler.Managed, d: d, shared: shared} // of no job
+	change := &Installation{d: d, shared: shared} // of no job
 	before, file, err := change.edit()
 	if err != nil {
 		return nil, err

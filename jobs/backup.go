@@ -34,7 +34,16 @@ func (b Backup) HasAlerts() bool { return b.PingURL != "" || b.ChatURL != "" }
 
 // SetBackup decides the changes of jobs.yaml for a backup job with the Schedule of the installation. It refuses to overwrite
 // any setting except the schedule. A job that is not to be scheduled gets an entry only for its ping URL.
-func (in *Installation) SetBackup(b Backup) error {
+//
+// A direct job is taken over, and keeps its times unless there is a Schedule. It needs no context in the file, because
+// snapshot init stores the cluster with the repository.
+func (in *Installation) SetBackup(b Backup) (err error) {
+	if in.TakesOver() && in.Schedule == "" {
+		in.Schedule, err = in.installedSchedule()
+		if err != nil {
+			return invalid(err)
+		}
+	}
 	values := jobfile.Values{jobfile.KeyKind: {string(scheduler.Backup)}}
 	for key, value := range map[string]string{jobfile.KeyRepository: b.Repository, jobfile.KeyPingURL: b.PingURL, jobfile.KeyChatURL: b.ChatURL} {
 		if value != "" {
@@ -44,10 +53,6 @@ func (in *Installation) SetBackup(b Backup) error {
 	makeAbsolute(values)
 	if err := in.d.checkURLs(jobSettings{values: values, variables: b.Variables}); err != nil {
 		return invalid(err)
-	}
-	if in.Form == scheduler.Direct && b.HasAlerts() {
-		return refused(hint.With(fmt.Errorf("job %s cannot have an alert, because it does not use %s", in.name, scheduler.JobsFile),
-			"take it over, and repeat this command:%s", in.d.Command("set", in.name)))
 	}
 	if b.ChatURL != "" {
 		in.shared = jobfile.Values{jobfile.KeyChatURL: values[jobfile.KeyChatURL]}
@@ -74,7 +79,7 @@ func (in *Installation) SetBackup(b Backup) error {
 func (in *Installation) refuseOverwriting() error {
 	file, err := in.d.readJobs()
 	if err != nil {
-		return nil // Plan and Compare report it, if the job needs the file
+		return nil // Plan and Compare report it
 	}
 	differs := func(stored, wanted jobfile.Values, key string) bool {
 		return stored[key] != nil && wanted[key] != nil && !slices.Equal(stored[key], wanted[key])
@@ -100,7 +105,7 @@ func (in *Installation) refuseOverwriting() error {
 // Alerts returns those that the job has after the installation.
 func (in *Installation) Alerts() []string {
 	_, file, err := in.edit()
-	if err != nil || in.Form == scheduler.Direct {
+	if err != nil {
 		return nil
 	}
 	s, _ := in.d.resolve(file, in.name, nil) // the repository may not be stored yet

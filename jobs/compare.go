@@ -17,24 +17,20 @@ import (
 
 // Compare sets Differences to what Apply would change or test again, and refuses what Apply must not do. It changes nothing.
 // Apply prints the differences too, so their wording must still be true afterward.
-func (in *Installation) Compare(ctx context.Context) (err error) {
+func (in *Installation) Compare(ctx context.Context) error {
 	in.Differences = nil
-	var isEdited bool
-	var named []string
-	if in.Form == scheduler.Managed {
-		before, after, err := in.edit()
-		if err != nil {
-			return err
-		}
-		isEdited, named = !after.Equal(before), in.compareFiles(before, after)
+	before, after, err := in.edit()
+	if err != nil {
+		return err
 	}
+	named := in.compareFiles(before, after)
 	switch {
 	case in.Schedule == scheduler.Off && in.Existed():
 		in.differsInSchedule()
 	case in.IsToRun():
 		err = cmp.Or(in.compareScheduler(ctx), in.compareBasis(ctx, named))
 	}
-	if isEdited && !in.IsChanged() {
+	if !after.Equal(before) && !in.IsChanged() {
 		in.differs("%s gets the new settings", scheduler.JobsFile)
 	}
 	return err
@@ -85,7 +81,7 @@ func (in *Installation) compareScheduler(ctx context.Context) error {
 		return err
 	case !in.Existed():
 		in.differsInSchedule()
-	case in.Before.Form != in.Form:
+	case in.TakesOver():
 		in.differs("it now uses %s", scheduler.JobsFile)
 	case hasOtherTimes && !isOperatorsTimes, hasOtherDelay:
 		in.differsInSchedule()
@@ -103,10 +99,6 @@ func (in *Installation) compareScheduler(ctx context.Context) error {
 // compareBasis finds out whether the last test run still holds. It omits the settings that are already named.
 func (in *Installation) compareBasis(ctx context.Context, named []string) error {
 	s, err := in.wantedSettings()
-	if err != nil && in.Form == scheduler.Direct { // its own command reads these settings
-		in.differs("only a test run can check its settings")
-		return nil
-	}
 	if err != nil {
 		return invalid(err)
 	}
@@ -135,14 +127,11 @@ func (in *Installation) compareBasis(ctx context.Context, named []string) error 
 
 // wantedSettings returns the settings that the job will have.
 func (in *Installation) wantedSettings() (jobSettings, error) {
-	file, err := jobfile.Parse(in.d.Path(scheduler.JobsFile), nil)
-	if in.Form == scheduler.Managed {
-		_, file, err = in.edit()
-	}
+	_, file, err := in.edit()
 	switch {
 	case err != nil:
 		return jobSettings{}, err
-	case in.Form == scheduler.Managed && !file.Has(in.name):
+	case !file.Has(in.name):
 		return jobSettings{}, in.d.unknownJob(in.name)
 	}
 	return in.d.resolve(file, in.name, nil)

@@ -25,7 +25,6 @@ type Installation struct {
 	Before, After scheduler.Status
 
 	Schedule scheduler.Schedule // "" only tests the job that is installed
-	Form     scheduler.Form
 	Changes  jobfile.Values
 	// Confirm looks for the effect of a test run that has ended without an error. It may be nil.
 	Confirm func(context.Context) error
@@ -44,12 +43,12 @@ type Installation struct {
 	tested  *basis // of the test run that has passed
 }
 
-// Installation finds a job, and returns an installation that keeps its form. It is usable even after an error. The job
-// may write in these directories, and in those that its stored settings name.
+// Installation finds a job, and returns its installation, which is usable even after an error. The job may write in these
+// directories, and in those that its stored settings name, also in its variables.
 func (d Directory) Installation(ctx context.Context, name string, writes ...string) (*Installation, error) {
 	j := d.job(name)
 	j.Writes = writes
-	if file, err := d.readJobs(); err == nil && file.Has(name) { // Plan and the test run report the errors
+	if file, err := d.readJobs(); err == nil { // Plan and the test run report the errors
 		s, _ := d.resolve(file, name, nil)
 		j.Writes = append(j.Writes, s.writes()...)
 	}
@@ -58,7 +57,7 @@ func (d Directory) Installation(ctx context.Context, name string, writes ...stri
 
 func (d Directory) installationOf(ctx context.Context, j scheduler.Job) (*Installation, error) {
 	scheduler, status, err := d.locate(ctx, j)
-	in := &Installation{Scheduler: scheduler, Before: status, After: status, Form: status.Form, Changes: jobfile.Values{}, d: d, name: j.Name}
+	in := &Installation{Scheduler: scheduler, Before: status, After: status, Changes: jobfile.Values{}, d: d, name: j.Name}
 	in.program, _ = program() // locate has returned this error
 	return in, err
 }
@@ -69,6 +68,18 @@ func (in *Installation) Installs() bool { return in.Schedule != "" && in.Schedul
 // Existed reports whether the job was scheduled before.
 func (in *Installation) Existed() bool { return in.Before.Schedule != scheduler.Off }
 
+// TakesOver reports whether the job was scheduled without the jobs file.
+func (in *Installation) TakesOver() bool { return in.Existed() && in.Before.Form == scheduler.Direct }
+
+// installedSchedule returns the schedule that a job keeps when it enters the jobs file.
+func (in *Installation) installedSchedule() (scheduler.Schedule, error) {
+	schedule := in.scheduleOf(in.Before)
+	if schedule == "" {
+		return "", hint.With(fmt.Errorf("%s runs the job at %q, which a schedule cannot express", in.Scheduler.Name(), in.Before.Times), "add --schedule")
+	}
+	return schedule, nil
+}
+
 // IsToRun reports whether the machine has the job afterwards.
 func (in *Installation) IsToRun() bool { return in.Installs() || (in.Existed() && in.Schedule == "") }
 
@@ -76,7 +87,7 @@ func (in *Installation) IsToRun() bool { return in.Installs() || (in.Existed() &
 func (in *Installation) IsChanged() bool { return len(in.Differences) > 0 }
 
 func (in *Installation) schedulerFiles(ctx context.Context) ([]string, error) {
-	files, err := in.Scheduler.Plan(ctx, in.Schedule, in.Form)
+	files, err := in.Scheduler.Plan(ctx, in.Schedule)
 	if errors.Is(err, scheduler.ErrOtherJob) {
 		return nil, refused(err)
 	}
@@ -88,8 +99,8 @@ func (in *Installation) Plan(ctx context.Context) (files []string, err error) {
 	if in.Installs() {
 		files, err = in.schedulerFiles(ctx)
 	}
-	if err != nil || in.Form == scheduler.Direct {
-		return files, err
+	if err != nil {
+		return nil, err
 	}
 	_, _, err = in.edit()
 	return append(files, in.d.Path(scheduler.JobsFile)), err
@@ -113,9 +124,6 @@ func (in *Installation) edit() (before, after *jobfile.File, err error) {
 
 // store reads the file again, because somebody may have edited it during the test run.
 func (in *Installation) store() error {
-	if in.Form == scheduler.Direct {
-		return nil
-	}
 	before, after, err := in.edit()
 	if err != nil || after.Equal(before) {
 		return err
@@ -150,7 +158,7 @@ func (in *Installation) install(ctx context.Context) error {
 	case in.Schedule == scheduler.Off:
 		err = in.disable(ctx)
 	case in.Installs() && in.IsChanged():
-		err = in.Scheduler.Install(ctx, in.Schedule, in.Form, in.testAndStore)
+		err = in.Scheduler.Install(ctx, in.Schedule, in.testAndStore)
 	case in.Existed():
 		err = in.testAndStore(ctx)
 	default: // the alerts of a job that is not scheduled yet
@@ -182,7 +190,7 @@ func (in *Installation) recordTest(ctx context.Context) error {
 	return in.d.stateOf(in.name).writeBasis(*in.tested)
 }
 
-// disable ends the job. The results of a managed one are deleted, or the alerts would report that it has stopped.
+// disable ends the job. Its results are deleted, or the alerts would report that it has stopped.
 func (in *Installation) disable(ctx context.Context) error {
 	state := in.d.stateOf(in.name)
 	results := []string{in.d.Machine.MetricsFile(in.d.job(in.name)), state.commandMetrics(), state.recordFile()} // named after the units
@@ -192,7 +200,7 @@ func (in *Installation) disable(ctx context.Context) error {
 			return err
 		}
 	}
-	if in.Form == scheduler.Managed && (in.Existed() || state.hasRecord()) {
+	if in.Existed() || state.hasRecord() {
 		if err := removeFiles(results...); err != nil {
 			return err
 		}
@@ -205,26 +213,24 @@ func (in *Installation) disable(ctx context.Context) error {
 
 // testAndStore runs the job as its scheduler will, and stores its settings if that works.
 func (in *Installation) testAndStore(ctx context.Context) error {
-	if in.Form == scheduler.Managed {
-		if err := in.prepareTest(); err != nil {
-			return err
-		}
-		defer os.Remove(in.d.Path(draftFile))
+	s, err := in.wantedSettings() // before the test, so that an edit during it does not count as tested
+	if err != nil {
+		return invalid(err)
 	}
+	if err := in.prepareTest(s); err != nil {
+		return err
+	}
+	defer os.Remove(in.d.Path(draftFile))
 	state := in.d.stateOf(in.name)
-	s, settingsErr := in.wantedSettings() // before the test, so that an edit during it does not count as tested
 	relied := in.d.basisOf(s, in.program, state.readBasis().Salt)
 	done := in.d.Log.Waiting(2*time.Second, "a test run of the job")
-	printed, err := in.Scheduler.Try(ctx, in.Form)
+	printed, err := in.Scheduler.Try(ctx)
 	done()
 	report := state.takeTrial()
 	in.Warnings = report.Warnings
 	printed = strings.TrimSpace(printed)
 	if printed != "" {
 		printed = "the job has printed:\n> " + strings.ReplaceAll(output.PrintableLines(printed), "\n", "\n> ")
-	}
-	if in.Form == scheduler.Direct && isClusterInTrouble(scheduler.ExitCode(err)) { // it calls the save itself, and leaves no report
-		report.Trouble, err = cmp.Or(printed, err.Error()), nil
 	}
 	if err == nil && in.Confirm != nil {
 		err = in.Confirm(ctx)
@@ -239,7 +245,7 @@ func (in *Installation) testAndStore(ctx context.Context) error {
 		in.d.warnOfTrouble(in.name, report.Trouble)
 	}
 	in.IsTested = true
-	if err := in.store(); err != nil || settingsErr != nil { // only a direct job passes with settings that cannot be read
+	if err := in.store(); err != nil {
 		return err
 	}
 	in.tested = &relied
@@ -247,11 +253,7 @@ func (in *Installation) testAndStore(ctx context.Context) error {
 }
 
 // prepareTest creates the directories that a job cannot create in its sandbox, and the draft of its settings.
-func (in *Installation) prepareTest() error {
-	s, err := in.wantedSettings()
-	if err != nil {
-		return invalid(err)
-	}
+func (in *Installation) prepareTest(s jobSettings) (err error) {
 	switch {
 	case in.creates && s.localRepository() != "":
 		err = os.MkdirAll(s.localRepository(), 0o700)

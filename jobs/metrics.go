@@ -28,7 +28,7 @@ func BackupMetricsToKeep() []string {
 }
 
 // writeMetrics publishes the metrics of a run, with those of its command. The latter have a label only for further
-// jobs, so the series of the first job are those of earlier releases.
+// jobs, because the alerts of users select the series of the first job by their labels.
 func (d Directory) writeMetrics(s jobSettings, run record) error {
 	j := d.job(s.name)
 	gauges := metricsfile.Read(d.stateOf(s.name).commandMetrics())
@@ -64,7 +64,7 @@ func (d Directory) jobMetrics(name string, kind scheduler.Kind, schedule schedul
 // announce writes the metrics of a job that has not run yet. The operator can then link its file, and an alert notices
 // if the first run never comes.
 func (in *Installation) announce() error {
-	if in.Form != scheduler.Managed || !in.IsToRun() {
+	if !in.IsToRun() {
 		return nil
 	}
 	s, err := in.wantedSettings()

@@ -23,7 +23,6 @@ func (d Directory) Remove(ctx context.Context, name string) error {
 	if err != nil && !errors.Is(err, scheduler.ErrNoScheduler) {
 		return err
 	}
-	in.Form = scheduler.Managed
 	file, err := d.readJobs()
 	if err != nil {
 		return err

@@ -170,7 +170,7 @@ func (d Directory) planSet(ctx context.Context, file *jobfile.File, name string,
 	if err != nil && (s.schedule != scheduler.Off || !errors.Is(err, scheduler.ErrNoScheduler)) {
 		return nil, s, err
 	}
-	in.Form, in.Changes = scheduler.Managed, typed
+	in.Changes = typed
 	if err := in.complete(file, s); err != nil {
 		return nil, s, invalid(err)
 	}
@@ -202,7 +202,7 @@ func (in *Installation) hasNewPlace(file *jobfile.File, s jobSettings) bool {
 
 // complete adds what a job needs in the file to stay the same: its kind, its schedule and its context.
 func (in *Installation) complete(file *jobfile.File, s jobSettings) error {
-	takesOver := in.Existed() && in.Before.Form == scheduler.Direct
+	takesOver := in.TakesOver()
 	if file.Has(s.name) && !takesOver {
 		return nil
 	}
@@ -210,10 +210,11 @@ func (in *Installation) complete(file *jobfile.File, s jobSettings) error {
 	if own, _ := file.Settings(s.name, nil, in.Changes); own[jobfile.KeySchedule] == nil {
 		schedule := s.schedule
 		if in.Existed() {
-			schedule = in.Before.Schedule
-		}
-		if schedule == "" {
-			return hint.With(fmt.Errorf("%s runs the job at %q, which a schedule cannot express", in.Scheduler.Name(), in.Before.Times), "add --schedule")
+			var err error
+			schedule, err = in.installedSchedule()
+			if err != nil {
+				return err
+			}
 		}
 		in.Changes[jobfile.KeySchedule] = []string{schedule.String()}
 	}

@@ -36,7 +36,7 @@ func (d Directory) warnOfTrouble(name, trouble string) {
 
 func (s state) trialFile() string { return string(s) + ".trial" }
 
-// takeTrial returns the report of the last test run, and deletes it. A job of an earlier release leaves none.
+// takeTrial returns the report of the last test run, and deletes it. A failed run leaves no report.
 func (s state) takeTrial() (r trialReport) {
 	raw, _ := regular.ReadFile(s.trialFile(), text.MaxFileSize)
 	_ = errors.Join(json.Unmarshal(raw, &r), removeFiles(s.trialFile()))

@@ -101,9 +101,13 @@ func TestAJobOutsideTheFileGetsNoAlert(t *testing.T) {
 	t.Parallel()
 	m, c := newMachine(t, "cron", startEtcd(t)), newChat(t)
 	m.installOldJob()
-	m.run(5, "etcdkit snapshot init --context main --chat-url '"+c.url+"'", "cannot have an alert", "etcdkit job set backup")
 	m.run(0, "etcdkit job set --chat-url '"+c.url+"'", "job backup has no chat")
 	m.run(0, "etcdkit job set backup; etcdkit job run backup --test-chat")
+	c.want("This is a test")
+
+	m.run(0, "rm "+jobsFile)
+	m.installOldJob()
+	m.run(0, "etcdkit snapshot init --context main --chat-url '"+c.url+"'; etcdkit job run backup --test-chat", "takeover:")
 	c.want("This is a test")
 }
 

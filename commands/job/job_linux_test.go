@@ -135,7 +135,10 @@ func TestAnEditedJobIsNotTakenOver(t *testing.T) {
 		for _, edit := range edits {
 			m.installOldJob()
 			m.run(5, edit+"; rm -rf before; cp -R etc before; etcdkit job set backup", "was edited in "+m.root)
-			m.run(0, "etcdkit snapshot init --schedule daily; diff -r before etc")
+			for _, flags := range []string{"", "--schedule daily", "--schedule 6h", "--dry-run", "--keep-last 3"} {
+				m.run(5, "etcdkit snapshot init "+flags, "was edited in "+m.root, "job set backup")
+			}
+			m.run(0, "diff -r before etc")
 		}
 		m.installOldJob()
 		m.run(0, dropIn+"MemoryMax=1G; etcdkit job set backup; etcdkit job list backup", "schedule: daily")

@@ -35,7 +35,7 @@ func TestTheBackupJobStoresAndFailsWhileTheDataIsLost(t *testing.T) {
 	wantPings("ok fail fail ok")
 }
 
-func TestInitKeepsADirectJobOfAClusterThatHasLostItsData(t *testing.T) {
+func TestInitTakesOverADirectJobOfAClusterThatHasLostItsData(t *testing.T) {
 	t.Parallel()
 	for _, scheduler := range []string{"cron", "systemd"} {
 		t.Run(scheduler, func(t *testing.T) {
@@ -44,8 +44,8 @@ func TestInitKeepsADirectJobOfAClusterThatHasLostItsData(t *testing.T) {
 			m.installOldJob()
 			m.run(0, "cp old/etc/etcdkit/backup.key etc/etcdkit/; "+putKeys+"; etcdkit snapshot save @main; "+deleteKeys)
 			m.run(0, "etcdkit snapshot init --schedule 6h --context main", "has stored its backup")
-			if job := m.list()["backup"]; job.Managed || job.Schedule != "6h" {
-				t.Errorf("got %+v, want a direct job with the new schedule", job)
+			if job := m.list()["backup"]; !job.Managed || job.Schedule != "6h" {
+				t.Errorf("got %+v, want a managed job with the new schedule", job)
 			}
 		})
 	}

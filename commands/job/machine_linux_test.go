@@ -52,7 +52,7 @@ func newMachine(t *testing.T, scheduler, endpoint string) *machine {
 	m.sh = &clitest.GuideShell{Dir: root, Env: []string{"PATH=" + root + "/usr/local/bin:/usr/bin:/bin", "HOME=" + root, "R=" + root, "SOURCE=" + source}}
 	m.write("may-kill", mayKill)
 	m.write("usr/local/bin/etcdkit", fmt.Sprintf(`#!/bin/sh
-export R=%s %s=%[1]s XDG_STATE_HOME=%[1]s/var/lib AWS_EC2_METADATA_DISABLED=true ETCDKIT_COMMAND_TIMEOUT=%[3]s
+export R=%s %s=%[1]s XDG_STATE_HOME=%[1]s/var/lib AWS_EC2_METADATA_DISABLED=true ETCDKIT_COMMAND_TIMEOUT=%[3]s ETCDKIT_DIAL_TIMEOUT=%[3]s
 . $R/may-kill
 exec %s/etcdkit "$@"
 `, root, machinetest.Variable, clitest.Patience, binaries))

@@ -6,8 +6,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
@@ -107,13 +109,16 @@ func TestAHangingStoreIsNotTakenForEtcd(t *testing.T) {
 	m.run(0, fmt.Sprintf("etcdkit job set far --kind backup --repository %s -- --s3-endpoint %s --s3-region %s", bucket, proxy.URL, s3test.Region))
 	m.run(0, `sed -i 's/^  far:/&\n    time-limit: 2s/' `+jobsFile)
 	var out string
+	limit := 2 * time.Second
 	for _, method := range []string{"", http.MethodPut} {
 		proxy.Add(faultproxy.Rule{Method: method, Stall: true})
-		for range 30 { // on a busy machine, the time can be up before the job has reached the store
-			out = m.run(1, "etcdkit job run far", "time limit of 2")
-			if strings.Contains(out, bucket) {
+		for { // on a busy machine, the time can be up before the job has reached the store
+			out = m.run(1, "etcdkit job run far", "time limit of "+output.Duration(limit))
+			if strings.Contains(out, bucket) || limit > time.Minute {
 				break
 			}
+			limit *= 2
+			m.run(0, "sed -i 's/time-limit: .*/time-limit: "+limit.String()+"/' "+jobsFile)
 		}
 		if strings.Count(out, "hint:") != 1 {
 			t.Errorf("want only the hint of the job:\n%s", out)
@@ -122,10 +127,10 @@ func TestAHangingStoreIsNotTakenForEtcd(t *testing.T) {
 		proxy.Clear()
 	}
 	advised := m.advised(out)
-	if advised != "etcdkit job set far --time-limit 4s" {
+	if advised != fmt.Sprint("etcdkit job set far --time-limit ", 2*limit) {
 		t.Errorf("got the advice %s", advised)
 	}
-	m.run(0, advised+" --dry-run", "time-limit is now 4s (was 2s)") // a test run must not race with this limit
+	m.run(0, advised+" --dry-run", fmt.Sprintf("time-limit is now %s (was %s)", 2*limit, limit)) // a test run must not race with this limit
 }
 
 func TestARefusedMessageNamesTheURLThatWorks(t *testing.T) {

@@ -124,8 +124,10 @@ func (m *machine) check(s step, isKilled bool, before, after map[string]entry) {
 			m.t.Fatalf("%s has changed from %+v to %+v", job, was, is)
 		case job == s.job && is.schedule != s.schedule && (!isKilled || is.schedule != was.schedule):
 			m.t.Fatalf("%s had %q and has %q, want %q", job, was.schedule, is.schedule, s.schedule)
-		case isScheduled && is.isOld != was.isOld && (is.isOld || !strings.HasPrefix(s.command, "job set")):
-			m.t.Fatalf("%s has changed its form", job)
+		case isScheduled && is.isOld && !was.isOld:
+			m.t.Fatalf("%s has become a direct job", job)
+		case job == s.job && is.isOld && s.code == 0 && !isKilled && s.command != "job list":
+			m.t.Fatalf("%s was not taken over", job)
 		}
 		shown, want := listed[job], strings.Replace(is.schedule, "sun 03:30", "weekly", 1)
 		isSame := shown.Status == "active" && shown.Managed != is.isOld && (shown.Schedule == is.schedule || shown.Schedule == want)

@@ -20,7 +20,6 @@ func TestARunWaitsForEtcdAndPingsOnce(t *testing.T) {
 	m := newMachine(t, "cron", "http://"+proxy.Addr())
 	url, wantPings := pingServer(t)
 	m.run(0, "etcdkit job set backup --ping-url "+url)
-	m.run(0, `printf '    flags: {dial-timeout: 1s, command-timeout: 5s}\n' >>`+jobsFile)
 
 	proxy.Set(faultproxy.Faults{Refuse: true})
 	m.run(0, "(set +e; etcdkit job run backup; echo code=$?) >out 2>&1 & until grep -qs -e 'trying again' -e code= out; do sleep 0.1; done")

@@ -7,7 +7,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/jobdir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/jobs"
@@ -29,7 +28,7 @@ type setupJob struct {
 	lastBackup time.Time // from this machine, before this run; it stands for an unrecorded run of cron
 }
 
-// planJob finds the job of these settings, and checks that it can get a schedule. "" means that the job stays as it is.
+// planJob finds the job of these settings, and checks that it can get a schedule. "" means that the job keeps its times.
 func (s *initRun) planJob(ctx context.Context, schedule scheduler.Schedule) (err error) {
 	var writes []string
 	if !store.IsRemote(s.plan.URL) {
@@ -54,9 +53,6 @@ func (s *initRun) planJob(ctx context.Context, schedule scheduler.Schedule) (err
 		return nil
 	case err != nil:
 		return err
-	}
-	if err := s.variables.CheckPortable(); err != nil && j.Form == scheduler.Direct && j.IsToRun() && !j.Before.RecordsRuns {
-		return cli.Usage(err) // a shell reads the file for this job
 	}
 	j.lastRun = s.directory.LastRun(name, j.Before)
 	err = j.SetBackup(j.wanted)
@@ -141,7 +137,7 @@ func (s *initRun) applyJob(ctx context.Context) (err error) {
 	if j.IsTested && s.plan.CannotRead {
 		s.plan.AddUnproven("that the test run of the job has stored a backup, because these credentials cannot read; it has ended without an error")
 	}
-	if j.Installs() && j.Form == scheduler.Managed && !j.After.Has(j.Schedule) {
+	if j.Installs() && !j.After.Has(j.Schedule) {
 		s.a.Warn("your own drop-in for %s overrides the schedule %s", j.Scheduler.Name(), j.Schedule)
 		j.Schedule = "" // the report shows the times of the timer
 	}

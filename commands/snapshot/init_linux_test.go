@@ -32,7 +32,7 @@ func cronNode(t *testing.T) func(code int, commands string, texts ...string) str
 	clitest.Installed(t, root)
 	sh := &clitest.GuideShell{Dir: root, Env: []string{
 		"PATH=" + root + ":/usr/bin:/bin", "HOME=" + root, "R=" + root, machine.Variable + "=" + root,
-		"AWS_EC2_METADATA_DISABLED=true", "ETCDKIT_COMMAND_TIMEOUT=" + clitest.Patience,
+		"AWS_EC2_METADATA_DISABLED=true", "ETCDKIT_COMMAND_TIMEOUT=" + clitest.Patience, "ETCDKIT_DIAL_TIMEOUT=" + clitest.Patience,
 	}}
 	run := func(want int, commands string, texts ...string) string {
 		t.Helper()

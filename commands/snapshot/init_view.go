@@ -86,7 +86,7 @@ func (s *initRun) limit() string {
 
 func (j *setupJob) report(isDryRun bool) *jobReport {
 	r := &jobReport{Scheduler: j.Scheduler.Name(), Tested: j.IsTested, LastRun: j.Before.Last, LastResult: j.Before.LastResult, Problem: j.After.Problem}
-	if j.lastRun != nil && j.Form == scheduler.Managed {
+	if j.lastRun != nil && j.Before.Form == scheduler.Managed {
 		r.LastRun, r.LastResult = j.lastRun.Start, j.lastRun.Sentence()
 	}
 	if j.needsLastBackup() {
@@ -140,6 +140,9 @@ func (s *initRun) rows(r setupReport) (rows [][]string) {
 	add("schedule", s.describeSchedule(r.Job))
 	if r.Job == nil {
 		return rows
+	}
+	if s.job.TakesOver() {
+		add("takeover", "the job is converted to use "+s.directory.Path(scheduler.JobsFile))
 	}
 	if schedule := s.job.Scheduled(); schedule.IsCron() {
 		add("max age", schedule.ExplainMaxAge())

@@ -174,10 +174,10 @@ func (t *cronTable) isUnedited(command string) bool {
 	return t.isUneditedSave(command) || regexp.MustCompile(`^(\S+|'[^']+')`+regexp.QuoteMeta(t.usualArguments())+`$`).MatchString(command)
 }
 
-// entryAs is entry with the command of a form.
-func (t *cronTable) entryAs(f Form) (cronEntry, int) {
+// wantedEntry is entry with the usual command, unless the operator has edited the command.
+func (t *cronTable) wantedEntry() (cronEntry, int) {
 	entry, i := t.entry()
-	if f == Managed && t.isUnedited(entry.command) {
+	if t.isUnedited(entry.command) {
 		entry.command = t.usualCommand()
 	}
 	return entry, i
@@ -242,25 +242,25 @@ func (m Machine) lacksCronProcess() bool {
 }
 
 // Plan implements Scheduler. It refuses to add a second job beside a line that somebody else has written for the same settings.
-func (t *cronTable) Plan(_ context.Context, s Schedule, f Form) ([]string, error) {
+func (t *cronTable) Plan(_ context.Context, s Schedule) ([]string, error) {
 	if slices.ContainsFunc(t.lines, t.isRival) {
 		return nil, hint.With(fmt.Errorf("%w: %s has another line that does the same", ErrOtherJob, t.Name()), "delete that line first, or go on using it")
 	}
-	if f == Managed && t.timer != "" {
+	if t.timer != "" {
 		return nil, hint.With(fmt.Errorf("%w: both %s and %s run it", ErrOtherJob, t.Name(), t.timer), "delete the cron line, or disable the timer")
 	}
-	if err := t.checkTakeover(); f == Managed && err != nil {
+	if err := t.checkTakeover(); err != nil {
 		return nil, err
 	}
-	if t.path == "" || slices.Equal(t.scheduled(s, f), t.lines) {
+	if t.path == "" || slices.Equal(t.scheduled(s), t.lines) {
 		return nil, nil
 	}
 	return []string{t.path}, nil
 }
 
 // scheduled returns the lines with the job. A line that already has this schedule keeps its time of day.
-func (t *cronTable) scheduled(s Schedule, f Form) []string {
-	entry, i := t.entryAs(f)
+func (t *cronTable) scheduled(s Schedule) []string {
+	entry, i := t.wantedEntry()
 	if !cronStatus(entry.times).Has(s) {
 		// The nodes of a cluster, and the jobs of a node, seldom get the same minute.
 		entry.times = s.cronExpression(int(crc32.ChecksumIEEE([]byte(t.job.Host+strings.TrimPrefix(t.job.Name, Main))) % 60))
@@ -272,11 +272,11 @@ func (t *cronTable) scheduled(s Schedule, f Form) []string {
 }
 
 // Install implements Scheduler.
-func (t *cronTable) Install(ctx context.Context, s Schedule, f Form, prove func(context.Context) error) error {
+func (t *cronTable) Install(ctx context.Context, s Schedule, prove func(context.Context) error) error {
 	if err := prove(ctx); err != nil {
 		return err
 	}
-	return t.edit(ctx, func() []string { return t.scheduled(s, f) })
+	return t.edit(ctx, func() []string { return t.scheduled(s) })
 }
 
 // Remove implements Scheduler. A line that the operator has changed stays as a comment.
@@ -310,9 +310,9 @@ func (t *cronTable) Definition(context.Context) (string, error) {
 func cronSetting() *regexp.Regexp { return regexp.MustCompile(`^\s*(\w+)\s*=\s*["']?(.*?)["']?\s*$`) }
 
 // Try implements Scheduler. As under cron, the command has only a few variables, and those that the table sets above its line.
-func (t *cronTable) Try(ctx context.Context, f Form) (string, error) {
-	entry, i := t.entryAs(f)
-	command, err := t.job.asTest(entry.command, f)
+func (t *cronTable) Try(ctx context.Context) (string, error) {
+	entry, i := t.wantedEntry()
+	command, err := t.job.asTest(entry.command)
 	if err != nil {
 		return "", err
 	}
@@ -335,8 +335,5 @@ func (t *cronTable) Try(ctx context.Context, f Form) (string, error) {
 	}
 	detach(cmd)
 	out, err := cmd.CombinedOutput()
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		err = &failedTest{error: err, code: exit.ExitCode()}
-	}
 	return string(out), err
 }

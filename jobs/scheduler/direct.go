@@ -11,7 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/packaging"
 )
 
-// This file recognizes direct jobs, and what an operator has changed in them.
+// This file recognizes direct jobs, and what an operator has changed in them. They are never written or tested.
 
 const (
 	saveCommand = "snapshot save @" + Repository
@@ -22,7 +22,7 @@ const (
 // refuseEdited returns the error for a job whose changes would be lost if it called job run.
 func refuseEdited(j Job, place string) error {
 	return hint.With(fmt.Errorf("%w: its command or its environment was edited in %s", ErrOtherJob, place),
-		"the job is unchanged. Move your variables to %s, undo your edits, and repeat this command with your flags after --", j.variables())
+		"the job is unchanged. Move your variables to %s, undo your edits, and run job set %s with your flags after --", j.variables(), j.Name)
 }
 
 // isUneditedSave reports whether a command is as an earlier release wrote it, with any path of the binary.
@@ -40,6 +40,18 @@ func (t *cronTable) checkTakeover() error {
 	setting := regexp.MustCompile(`^\s*((AWS|AZURE|ETCDKIT|ETCDCTL|SSL)_\w+|HOME|(?i:\w+_proxy))\s*=`)
 	if !t.isUneditedSave(entry.command) || slices.ContainsFunc(t.lines[:i], setting.MatchString) {
 		return refuseEdited(t.job, t.Name())
+	}
+	return checkLiteral(t.job.variables())
+}
+
+// checkLiteral refuses variables that need the shell of a direct cron line, because job run expands and runs nothing.
+// It never quotes a line, which can contain a secret.
+func checkLiteral(path string) error {
+	literal := regexp.MustCompile(`^\s*(#|$)|` + assignment().String())
+	for i, line := range strings.Split(readText(path), "\n") {
+		if !literal.MatchString(line) {
+			return hint.With(fmt.Errorf("%w: line %d of %s needs a shell, which job run does not use", ErrOtherJob, i+1, path), lineHint)
+		}
 	}
 	return nil
 }
@@ -78,10 +90,12 @@ func (t *timer) editedFile(ctx context.Context) (string, error) {
 
 // usualLines returns the lines that a release may have written for the service, as comparableLine returns them.
 func (t *timer) usualLines() (lines []string) {
+	start, variables := "ExecStart="+unitWord(t.job.Program)+" ", withoutSpecifiers(t.job.variables())
 	all := strings.Join([]string{
-		packaging.Unit(unitPrefix + t.job.Name + ".service"), packaging.Unit(sandboxFile),
-		t.serviceDropIn(Managed), t.directCommand(), t.plainService(Direct),
-		"EnvironmentFile=-" + withoutSpecifiers(t.job.variables()),
+		packaging.Unit(unitPrefix + t.job.Name + ".service"), packaging.Unit(sandboxFile), t.serviceDropIn(),
+		start + saveLine, // of a user
+		start + saveCluster + " $" + FlagsVariable + " --metrics-file /var/lib/etcdkit/" + strings.TrimPrefix(t.unit, unitPrefix) + ".prom",
+		"EnvironmentFile=" + variables, "EnvironmentFile=-" + variables,
 	}, "\n")
 	for line := range strings.SplitSeq(all, "\n") {
 		lines = append(lines, comparableLine(line))
@@ -92,25 +106,4 @@ func (t *timer) usualLines() (lines []string) {
 // comparableLine removes the directory of the binary from a line of a unit.
 func comparableLine(line string) string {
 	return regexp.MustCompile(`^ExecStart=("[^"]*/etcdkit[^/"]*"|/\S*/etcdkit) `).ReplaceAllString(line, "ExecStart=etcdkit ")
-}
-
-// directCommand returns the lines that run the shipped backup command with the binary and the metrics file of this job.
-func (t *timer) directCommand() string {
-	return fmt.Sprintf("ExecStart=\nExecStart=%s %s $%s --metrics-file /var/lib/etcdkit/%s.prom\n",
-		unitWord(t.job.Program), saveCluster, FlagsVariable, strings.TrimPrefix(t.unit, unitPrefix))
-}
-
-// directSettings returns what a direct backup job of root needs besides the shipped service.
-func (t *timer) directSettings() (lines string) {
-	j, root := t.job, t.machine.Root
-	hasOwnUnits := t.unit != shippedUnit
-	if hasOwnUnits || !t.machine.isUsual(j) {
-		lines += "EnvironmentFile=\nEnvironmentFile=" + withoutSpecifiers(j.variables()) + "\n"
-	}
-	lines += t.writablePaths()
-	isUsualProgram := j.Program == root.Path("/usr/local/bin/etcdkit") || j.Program == root.Path("/usr/bin/etcdkit")
-	if hasOwnUnits || !isUsualProgram {
-		lines += t.directCommand()
-	}
-	return lines
 }

@@ -67,6 +67,7 @@ const (
 	// Managed is a job that calls job run, and has its settings in the JobsFile.
 	Managed Form = iota
 	// Direct is a job that calls the command of its kind. An earlier release has installed it, or it is a shipped timer.
+	// Install takes it over as a managed one.
 	Direct
 )
 
@@ -77,13 +78,13 @@ type Scheduler interface {
 	// Status says whether and when the job runs.
 	Status(ctx context.Context, now time.Time) (Status, error)
 	// Plan returns the files that Install would write, or why it would refuse. It changes nothing.
-	Plan(ctx context.Context, s Schedule, f Form) ([]string, error)
-	// Install schedules the job, or changes its schedule or form. It calls prove first. Until that has succeeded, the
-	// job runs as before, even if this process is killed.
-	Install(ctx context.Context, s Schedule, f Form, prove func(context.Context) error) error
-	// Try makes a test run of the job in a form, and returns what it has printed. A managed job reads the draft of
-	// the JobsFile. Try works in prove, and for a scheduled job. [ExitCode] reads its error.
-	Try(ctx context.Context, f Form) (output string, err error)
+	Plan(ctx context.Context, s Schedule) ([]string, error)
+	// Install schedules the job, changes its schedule, or takes it over. It calls prove first. Until that has succeeded,
+	// the job runs as before, even if this process is killed.
+	Install(ctx context.Context, s Schedule, prove func(context.Context) error) error
+	// Try makes a test run of the job as Install writes it, and returns what it has printed. That run reads the draft of
+	// the JobsFile. Try works in prove, and for a managed job that is scheduled.
+	Try(ctx context.Context) (output string, err error)
 	// Definition returns the text from which the scheduler starts the job, with the operator's additions, but without its times.
 	Definition(ctx context.Context) (string, error)
 	// Remove ends the job. It does nothing if there is none.
@@ -123,28 +124,12 @@ func (s Status) Has(schedule Schedule) bool {
 }
 
 // asTest turns the job in a command line or a unit into a test run. A build that lacks the flags fails, and so does not prune either.
-func (j Job) asTest(text string, f Form) (string, error) {
-	command, flags := j.runCommand(), " --test --draft"
-	if f == Direct {
-		command, flags = saveCommand, " "+NoPrune+" "+TestBackup
-	}
+func (j Job) asTest(text string) (string, error) {
+	command := j.runCommand()
 	if !strings.Contains(text, command) {
 		return "", fmt.Errorf("the job does not run %s", command)
 	}
-	return strings.ReplaceAll(text, command, command+flags), nil
-}
-
-// ExitCode returns the exit code with which a test run has failed, or 0 if the error is of another kind.
-func ExitCode(err error) int {
-	if failed, ok := errors.AsType[*failedTest](err); ok {
-		return failed.code
-	}
-	return 0
-}
-
-type failedTest struct {
-	error
-	code int
+	return strings.ReplaceAll(text, command, command+" --test --draft"), nil
 }
 
 // CheckLines returns the lines of /etc/cron.d for the machine that checks the backups.

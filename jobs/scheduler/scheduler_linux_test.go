@@ -49,11 +49,9 @@ func schedulerOf(t *testing.T, m Machine, j Job) Scheduler {
 func install(t *testing.T, m Machine, j Job, schedule Schedule) string {
 	t.Helper()
 	s := schedulerOf(t, m, j)
-	status, err := s.Status(t.Context(), time.Now())
+	_, err := s.Plan(t.Context(), schedule)
 	must(t, err)
-	_, err = s.Plan(t.Context(), schedule, status.Form)
-	must(t, err)
-	must(t, s.Install(t.Context(), schedule, status.Form, func(context.Context) error { return nil }))
+	must(t, s.Install(t.Context(), schedule, func(context.Context) error { return nil }))
 	return s.Name()
 }
 
@@ -162,9 +160,9 @@ func TestAFailedTestRunChangesNoUnit(t *testing.T) {
 	install(t, m, job, Daily)
 	job.Program = "/opt/bad"
 	s, failure := schedulerOf(t, m, job), errors.New("failed")
-	err := s.Install(t.Context(), Hourly, Managed, func(ctx context.Context) error {
+	err := s.Install(t.Context(), Hourly, func(ctx context.Context) error {
 		wantIn(t, m.Root.Path(unitFolder)+"etcdkit-backup.service"+dropIn, "/opt/good")
-		_, err := s.Try(ctx, Managed)
+		_, err := s.Try(ctx)
 		return errors.Join(err, failure)
 	})
 	if !errors.Is(err, failure) {
@@ -178,25 +176,18 @@ func TestAFailedTestRunChangesNoUnit(t *testing.T) {
 	}
 }
 
-func TestTheDropInRunsTheShippedCommand(t *testing.T) {
-	t.Parallel()
-	_, args, found := strings.Cut((&timer{machine: Machine{IsRoot: true}, unit: shippedUnit, job: Job{Program: "/opt/etcdkit"}}).serviceDropIn(Direct), `"/opt/etcdkit"`)
-	if !found || !strings.Contains(readText("../../packaging/systemd/etcdkit-backup.service"), "ExecStart=etcdkit"+args) {
-		t.Errorf("the shipped service lacks %q", args)
-	}
-}
-
 func TestAnEditedCronLineKeepsItsEdits(t *testing.T) {
 	m := newMachine(t, "/usr/sbin/cron")
 	job := Job{Program: "/opt/other", Name: Main, Config: m.Root.Path("/100%/config.yaml")}
 	write(t, job.variables(), "OF_FILE=1\n")
 	write(t, "bin/etcdkit", "#!/bin/sh\necho $OF_FILE $ABOVE $BELOW $OF_SHELL $*\n")
 	t.Setenv("OF_SHELL", "4")
-	above := "PATH=" + m.Root.Path("/bin\nABOVE = '2'\n#0 * * * * root etcdkit snapshot save @main\n")
-	command := " * * * root set -a; . " + escapeForCron(hint.ShellLine(job.variables())) + "; etcdkit snapshot save @main --keep # mine\nBELOW=3\n"
+	above := "PATH=" + m.Root.Path("/bin\nABOVE = '2'\n#0 * * * * root etcdkit job run backup\n")
+	config := escapeForCron(hint.ShellLine("--config", job.Config))
+	command := " * * * root set -a; . " + escapeForCron(hint.ShellLine(job.variables())) + "; etcdkit job run backup " + config + " --debug # mine\nBELOW=3\n"
 	write(t, m.Root.Path(cronFile), above+"5 3"+command)
 
-	if out, err := schedulerOf(t, m, job).Try(t.Context(), Direct); err != nil || out != "1 2 snapshot save @main --no-prune --label=etcdkit/test=true --keep\n" {
+	if out, err := schedulerOf(t, m, job).Try(t.Context()); err != nil || out != "1 2 job run backup --test --draft --config "+job.Config+" --debug\n" {
 		t.Errorf("the test run prints %q: %v", out, err)
 	}
 	install(t, m, job, Daily)
@@ -224,7 +215,7 @@ func TestTheCronLineOfSomebodyElseIsNotDoubled(t *testing.T) {
 		"root etcdkit snapshot save @mainframe":                                false,
 	} {
 		write(t, m.Root.Path(cronFile), "0 * * * * "+line+"\n")
-		if _, err := schedulerOf(t, m, Job{Name: Main, Config: "/e/config.yaml"}).Plan(t.Context(), Hourly, Managed); errors.Is(err, ErrOtherJob) != isRefused {
+		if _, err := schedulerOf(t, m, Job{Name: Main, Config: "/e/config.yaml"}).Plan(t.Context(), Hourly); errors.Is(err, ErrOtherJob) != isRefused {
 			t.Errorf("%s: %v", line, err)
 		}
 	}

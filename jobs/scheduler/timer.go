@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -95,7 +94,7 @@ func (t *timer) Status(ctx context.Context, _ time.Time) (Status, error) {
 	}
 	isActive := ofTimer["ActiveState"] == "active"
 	if !isActive && !t.isEnabled(t.unit) {
-		return t.statusWhenOff(ctx), nil
+		return Status{Schedule: Off}, nil
 	}
 	status := Status{Next: parseTimestamp(ofTimer["NextElapseUSecRealtime"]), RecordsRuns: true, Last: parseTimestamp(ofTimer["LastTriggerUSec"])}
 	var calendars []string
@@ -121,14 +120,6 @@ func (t *timer) Status(ctx context.Context, _ time.Time) (Status, error) {
 	return status, err
 }
 
-// statusWhenOff keeps the form of a disabled job that the operator has edited, so that the edits apply again with the next schedule.
-func (t *timer) statusWhenOff(ctx context.Context) Status {
-	if file, _ := t.editedFile(ctx); file != "" && !t.callsJobRun() { // Plan reports an error
-		return Status{Schedule: Off, Form: Direct}
-	}
-	return Status{Schedule: Off}
-}
-
 func (t *timer) resultOf(service map[string]string) string {
 	switch {
 	case service["ActiveState"] == "activating":
@@ -146,25 +137,23 @@ func parseTimestamp(text string) time.Time {
 }
 
 // Plan implements Scheduler.
-func (t *timer) Plan(ctx context.Context, s Schedule, f Form) ([]string, error) {
+func (t *timer) Plan(ctx context.Context, s Schedule) ([]string, error) {
 	if err := t.checkSandbox(); err != nil {
 		return nil, err
 	}
-	if f == Managed {
-		file, err := t.editedFile(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if file != "" {
-			return nil, refuseEdited(t.job, file)
-		}
+	file, err := t.editedFile(ctx)
+	if err != nil {
+		return nil, err
 	}
-	return append(t.missingUnits(f).written(), t.settings(s, f).changed().written()...), nil
+	if file != "" {
+		return nil, refuseEdited(t.job, file)
+	}
+	return append(t.missingUnits().written(), t.settings(s).changed().written()...), nil
 }
 
 // Install implements Scheduler. The units that the test run needs do nothing until the timer is enabled.
-func (t *timer) Install(ctx context.Context, s Schedule, f Form, prove func(context.Context) error) error {
-	missing := t.missingUnits(f)
+func (t *timer) Install(ctx context.Context, s Schedule, prove func(context.Context) error) error {
+	missing := t.missingUnits()
 	before := missing.onDisk()
 	err := t.load(ctx, missing)
 	if err == nil {
@@ -173,7 +162,7 @@ func (t *timer) Install(ctx context.Context, s Schedule, f Form, prove func(cont
 	if err != nil {
 		return errors.Join(err, t.load(context.WithoutCancel(ctx), before))
 	}
-	if err := t.load(ctx, t.settings(s, f).changed()); err != nil {
+	if err := t.load(ctx, t.settings(s).changed()); err != nil {
 		return err
 	}
 	return t.systemctl(ctx, "enable", "--now", t.Name())
@@ -187,7 +176,7 @@ func (t *timer) load(ctx context.Context, files contents) error {
 	return t.systemctl(ctx, "daemon-reload")
 }
 
-// Remove implements Scheduler. The shipped units stay.
+// Remove implements Scheduler. The shipped units stay, and so does a direct service that the operator has edited.
 func (t *timer) Remove(ctx context.Context) error {
 	if !t.isOwn() {
 		return nil
@@ -204,6 +193,10 @@ func (t *timer) Remove(ctx context.Context) error {
 		files[t.folder+t.Name()] = ""
 		files[t.folder+t.service()] = ""
 	}
+	if edited, err := t.editedFile(ctx); (edited != "" || err != nil) && !t.callsJobRun() {
+		delete(files, t.folder+t.service())
+		delete(files, t.folder+t.service()+dropIn)
+	}
 	return t.load(ctx, files)
 }
 
@@ -216,18 +209,17 @@ func (t *timer) Definition(ctx context.Context) (string, error) {
 //
 // The service itself is not changed, so it still prunes if this process is killed. The copy does not report a
 // failure, and its name does not begin with etcdkit-, because systemd would apply sandbox.conf again, after the other drop-ins.
-func (t *timer) Try(ctx context.Context, f Form) (output string, err error) {
+func (t *timer) Try(ctx context.Context) (output string, err error) {
 	definition, err := t.Definition(ctx)
 	if err != nil {
 		return "", err
 	}
-	if planned := t.serviceDropIn(f); planned != readText(t.folder+t.service()+dropIn) {
+	if planned := t.serviceDropIn(); planned != readText(t.folder+t.service()+dropIn) {
 		definition += "\n" + planned
 	}
-	if f == Managed { // these commands may ping, or clean up below a real run
-		definition = regexp.MustCompile(`(?m)^(OnSuccess|ExecStartPost)=.*$|^ExecStopPost=-find .*$`).ReplaceAllString(definition, "")
-	}
-	definition, err = t.job.asTest(regexp.MustCompile(`(?m)^OnFailure=.*$`).ReplaceAllString(definition, ""), f)
+	// These commands may ping, or clean up below a real run.
+	definition = regexp.MustCompile(`(?m)^(OnFailure|OnSuccess|ExecStartPost)=.*$|^ExecStopPost=-find .*$`).ReplaceAllString(definition, "")
+	definition, err = t.job.asTest(definition)
 	if err != nil {
 		return "", err
 	}
@@ -248,15 +240,8 @@ func (t *timer) Try(ctx context.Context, f Form) (output string, err error) {
 	err = t.systemctl(ctx, "start", trial)
 	_, _ = t.machine.run(ctx, "", "journalctl", "--sync") // only root may
 	journal, _ := t.machine.run(ctx, "", t.command("journalctl", "--unit", trial, "--since", since, "--output", "cat", "--quiet")...)
-	if err == nil {
-		return journal, nil
-	}
-	if journal != "" { // the error of systemctl only points to the journal of a unit that is about to be deleted
+	if err != nil && journal != "" { // the error of systemctl only points to the journal of a unit that is about to be deleted
 		err = errors.New("the service has failed")
 	}
-	failed := &failedTest{error: err}
-	if ended, _ := t.properties(ctx, trial, "Result,ExecMainStatus"); ended["Result"] == "exit-code" { // else the status is a signal
-		failed.code, _ = strconv.Atoi(ended["ExecMainStatus"])
-	}
-	return journal, failed
+	return journal, err
 }

@@ -91,8 +91,8 @@ func (t *timer) isInstalled(name string) bool {
 }
 
 // missingUnits returns the units that the machine lacks. Only root gets the shipped ones, because their sandbox needs root.
-func (t *timer) missingUnits(f Form) contents {
-	units := map[string]string{t.service(): t.plainService(f), t.Name(): t.plainTimer(Hourly)}
+func (t *timer) missingUnits() contents {
+	units := map[string]string{t.service(): t.plainService(), t.Name(): t.plainTimer()}
 	if t.machine.IsRoot {
 		shipped := t.unit
 		if t.job.Name == Main {
@@ -119,38 +119,26 @@ func (t *timer) unitSection() string {
 }
 
 // plainService returns the service of a job for which none is shipped.
-func (t *timer) plainService(f Form) string {
+func (t *timer) plainService() string {
 	head := t.unitSection()
 	if t.machine.IsRoot {
 		head += "Wants=network-online.target\nAfter=network-online.target\nOnFailure=etcdkit-failed@%n.service\n"
 	}
-	head += "\n[Service]\nType=oneshot\n"
-	if f == Managed {
-		return head + t.managedSettings()
+	return head + "\n[Service]\nType=oneshot\n" + t.managedSettings()
+}
+
+func (t *timer) plainTimer() string {
+	return t.unitSection() + "\n[Timer]\nRandomizedDelaySec=10min\n" + timerLines(Hourly) + "Persistent=yes\n\n[Install]\nWantedBy=timers.target\n"
+}
+
+// settings returns the files that give the units their command and their times. It deletes the times of a direct job.
+func (t *timer) settings(s Schedule) contents {
+	times := t.unitSection() + "\n[Timer]\nOnCalendar=\nRandomizedDelaySec=10min\n" + timerLines(s)
+	if t.job.Kind.Traits().SkipsMissedRuns {
+		times += "Persistent=no\n"
 	}
-	return head + fmt.Sprintf("EnvironmentFile=%s\nExecStart=%s %s\nTimeoutStartSec=2h\n", withoutSpecifiers(t.job.variables()), unitWord(t.job.Program), saveLine)
-}
-
-func (t *timer) plainTimer(s Schedule) string {
-	return t.unitSection() + "\n[Timer]\nRandomizedDelaySec=10min\n" + timerLines(s) + "Persistent=yes\n\n[Install]\nWantedBy=timers.target\n"
-}
-
-// settings returns the files that give the units their command and their times.
-func (t *timer) settings(s Schedule, f Form) contents {
 	timer := t.folder + t.Name()
-	files := contents{t.folder + t.service() + dropIn: t.serviceDropIn(f), timer + dropIn: ""}
-	switch {
-	case f == Managed:
-		files[timer+timesDropIn] = t.unitSection() + "\n[Timer]\nOnCalendar=\nRandomizedDelaySec=10min\n" + timerLines(s)
-		if t.job.Kind.Traits().SkipsMissedRuns {
-			files[timer+timesDropIn] += "Persistent=no\n"
-		}
-	case !t.machine.IsRoot:
-		files[timer] = t.plainTimer(s)
-	case s != Hourly:
-		files[timer+dropIn] = fmt.Sprintf("[Unit]\nDescription=Back up etcd %s\n\n[Timer]\nOnCalendar=\n%s", s.Phrase(), timerLines(s))
-	}
-	return files
+	return contents{t.folder + t.service() + dropIn: t.serviceDropIn(), timer + timesDropIn: times, timer + dropIn: ""}
 }
 
 // timerLines returns the times of a timer. The usual random delay, which keeps the nodes of a cluster from running at once,
@@ -178,14 +166,8 @@ func (t *timer) checkSandbox() error {
 	return nil
 }
 
-func (t *timer) serviceDropIn(f Form) string {
-	switch {
-	case f == Managed:
-		return "[Service]\nEnvironmentFile=\nExecStart=\n" + t.managedSettings() + t.writablePaths()
-	case t.machine.IsRoot && t.directSettings() != "":
-		return "[Service]\n" + t.directSettings()
-	}
-	return ""
+func (t *timer) serviceDropIn() string {
+	return "[Service]\nEnvironmentFile=\nExecStart=\n" + t.managedSettings() + t.writablePaths()
 }
 
 // managedSettings returns the lines that call job run, which has a time limit of its own. It also reads its variables

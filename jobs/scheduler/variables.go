@@ -38,19 +38,6 @@ func ReadVariables(path string) (*Variables, error) {
 	return parseVariables(path, raw)
 }
 
-// CheckPortable refuses a file that a shell and systemd could read differently. A direct job leaves the reading to them.
-func (v *Variables) CheckPortable() error {
-	if len(text.Decode([]byte(v.raw))) != len(v.raw) {
-		return hint.With(fmt.Errorf("%s: a shell cannot read a file with a byte order mark, or in UTF-16", v.Path), "save it as plain UTF-8")
-	}
-	for i, line := range strings.Split(v.raw, "\n") {
-		if problem := whyNotPortable(line); problem != "" {
-			return hint.With(fmt.Errorf("%s: line %d %s", v.Path, i+1, problem), lineHint)
-		}
-	}
-	return nil
-}
-
 // CheckForSystemd returns an error if systemd would write a line of the file to the journal. It does not quote that line.
 func (v *Variables) CheckForSystemd() error {
 	i := slices.IndexFunc(strings.Split(v.raw, "\n"), regexp.MustCompile(`^\s*export\s`).MatchString)
@@ -151,22 +138,6 @@ func cutValue(content string) (value, rest string, isClosed bool) {
 // unescapeQuoted returns the meaning of a text in double quotes.
 func unescapeQuoted(quoted string) string {
 	return regexp.MustCompile(`\\\n|\\(["\\$\x60])`).ReplaceAllString(quoted, "$1")
-}
-
-// whyNotPortable names what a shell and systemd read differently in a line, or returns "".
-func whyNotPortable(line string) string {
-	line = strings.Trim(line, " \t")
-	switch {
-	case line == "" || line[0] == '#':
-		return ""
-	case strings.HasSuffix(line, "\r"):
-		return "has a Windows line end (CRLF), which a shell would add to the value; save the file with Unix line ends"
-	case strings.HasPrefix(line, "export "):
-		return `begins with "export", so systemd would ignore it`
-	case !regexp.MustCompile(`^` + namePattern + `=` + valuePattern + `$`).MatchString(line):
-		return "has a comment, a space or a special character outside quotes, which a shell and systemd read differently"
-	}
-	return ""
 }
 
 // Add adds variables that belong together, such as the halves of a key. If the file has other values for some,

@@ -49,19 +49,6 @@ func FuzzAShellReadsWhatWasWritten(f *testing.F) {
 	})
 }
 
-func TestAmbiguousLinesAreRefusedWithoutTheirValue(t *testing.T) {
-	t.Parallel()
-	path := filepath.Join(t.TempDir(), VariablesFile)
-	for _, line := range []string{"export A=hidden", "A=hidden\r", "A=hidden;b", "A=$hidden", "A=hidden # why", "A = hidden"} {
-		write(t, path, "\n"+line+"\n")
-		v, err := ReadVariables(path)
-		must(t, err)
-		if err := v.CheckPortable(); err == nil || !strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "hidden") {
-			t.Errorf("%q: %v", line, err)
-		}
-	}
-}
-
 func TestValuesAreReadAsSystemdReadsThem(t *testing.T) {
 	t.Parallel()
 	for written, want := range map[string]string{

@@ -78,8 +78,8 @@ func (d *decider) history() *timeline.History {
 	}
 }
 
-// only returns the lineage to which the prune is limited, or "". Earlier releases advised pruning each unproven lineage with
-// --keep-last 1. Such a command must not reach the rest of the current history.
+// only returns the lineage to which the prune is limited, or "". Without that limit, --lineage with --keep-last 1
+// would also delete the backups of the other lineages in the current history.
 func (d *decider) only() string {
 	if d.Saved == nil && d.history() == d.view.Timeline.Current() {
 		return d.Lineage

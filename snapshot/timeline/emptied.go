@@ -314,7 +314,8 @@ func (h *History) Wipes() Wipes { return h.succession().findWipes(h.countedInSuc
 // Wipe returns the first of Wipes, or nil. h can be nil.
 func (h *History) Wipe() *Wipe { return append(h.Wipes(), nil)[0] }
 
-// Record stores the Wipes that a writer passes on. Earlier releases read only the fields of the first one.
+// Record stores the Wipes that a writer passes on. The fields beside Losses repeat the first one: they are
+// documented JSON, and etcdkit reads them, too.
 func (c *KeyStats) Record(all Wipes) {
 	for _, e := range all {
 		c.Losses = append(c.Losses, e.LostKeys)
