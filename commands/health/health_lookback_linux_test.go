@@ -26,8 +26,8 @@ type loggedNode struct {
 	program string
 }
 
-func newLoggedNode(t *testing.T, members int, flags ...string) *loggedNode {
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: members, Flags: append(flags, "--log-level=info")})
+func newLoggedNode(t *testing.T, members int) *loggedNode {
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: members, Flags: []string{"--log-level=info"}})
 	n := &loggedNode{t: t, servers: servers, root: t.TempDir(), program: clitest.Installed(t, t.TempDir())}
 	own := servers.Members[0]
 	n.write("etc/default/etcd", fmt.Sprintf("ETCD_NAME=%s\nETCD_DATA_DIR=%s\nETCD_LISTEN_CLIENT_URLS=%s\nETCD_INITIAL_ADVERTISE_PEER_URLS=%s\n",

@@ -29,7 +29,7 @@ func ParseRecipients(raw []byte) (all []age.Recipient, err error) {
 		case strings.HasPrefix(line, "age1"):
 			recipient, err = age.ParseX25519Recipient(line)
 		default: // the line may be a secret, and age's parsers would quote it
-			err = errors.New("unknown recipient type")
+			err = errors.New("a public key must begin with age1")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("error at line %d: %w", i+1, err)
@@ -37,7 +37,7 @@ func ParseRecipients(raw []byte) (all []age.Recipient, err error) {
 		all = append(all, recipient)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("no recipients found")
+		return nil, errors.New("no public key found")
 	}
 	return all, nil
 }

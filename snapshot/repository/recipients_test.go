@@ -24,8 +24,8 @@ func TestAFileHasRecipientsOfBothKinds(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", names, err, want)
 	}
 	for text, want := range map[string]string{
-		"# only a comment":               "no recipients found",
-		want[0] + "\nAGE-SECRET-KEY-1QQ": "error at line 2: unknown recipient type",
+		"# only a comment":               "no public key found",
+		want[0] + "\nAGE-SECRET-KEY-1QQ": "error at line 2: a public key must begin with age1",
 	} {
 		if _, err := repository.ParseRecipients([]byte(text)); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
