@@ -203,11 +203,9 @@ func (s Scenario) Run(t *testing.T, p Programs, wanted []Difference) {
 		return
 	}
 	for _, line := range s.Lines {
-		run := both
-		if line.changesNothing() {
-			run = bothUnhurried
+		if found := compare(t.Context(), sides, line, wanted, line.changesNothing()); found != "" {
+			t.Error(found)
 		}
-		compare(t, line, run(t.Context(), sides, line), wanted)
 	}
 	if s.Leftovers {
 		compareLeftovers(t, sides)
@@ -220,43 +218,44 @@ const atOnce = 6
 
 func runApart(t *testing.T, sides [2]*side, lines []Line, wanted []Difference) {
 	t.Helper()
-	results := make([][2]outcome, len(lines))
+	results := make([]string, len(lines))
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, atOnce)
 	for i, line := range lines {
 		slots <- struct{}{}
 		wg.Go(func() {
-			results[i] = bothUnhurried(t.Context(), sides, line)
+			results[i] = compare(t.Context(), sides, line, wanted, true)
 			<-slots
 		})
 	}
 	wg.Wait()
-	for i, line := range lines {
-		compare(t, line, results[i], wanted)
+	for _, found := range results {
+		if found != "" {
+			t.Error(found)
+		}
 	}
 }
 
-// bothUnhurried runs a line again, with more time, when the sides differ: on a
-// busy machine a timeout may strike at another step. What really differs does so
-// again.
-func bothUnhurried(ctx context.Context, sides [2]*side, line Line) [2]outcome {
-	got := both(ctx, sides, line)
-	if got[0] != got[1] {
-		got = both(ctx, sides, line.unhurried())
+// compare runs a line on both sides, and returns their mismatch. If it may repeat the line, it does so after a mismatch,
+// with more time: on a busy machine, a timeout may strike at another step. What really differs does so again.
+func compare(ctx context.Context, sides [2]*side, line Line, wanted []Difference, mayRepeat bool) string {
+	found := mismatch(line, both(ctx, sides, line), wanted)
+	if found != "" && mayRepeat {
+		found = mismatch(line, both(ctx, sides, line.unhurried()), wanted)
 	}
-	return got
+	return found
 }
 
 // An unhurried line extends a short timeout to what a server needs on a busy machine. A timeout that
 // must expire at once is unchanged.
 const (
 	atOnceTimeout    = 100 * time.Millisecond
-	unhurriedTimeout = 10 * time.Second
+	unhurriedTimeout = time.Minute
 )
 
 // unhurried returns the line with time to come through.
 func (l Line) unhurried() Line {
-	l.Bound = max(l.Bound, defaultBound)
+	l.Bound = max(l.Bound, defaultBound+2*unhurriedTimeout) // a line can wait for both timeouts
 	l.Args = slices.Clone(l.Args)
 	for i, word := range l.Args {
 		flag, value, _ := strings.Cut(word, "=")
@@ -270,8 +269,8 @@ func (l Line) unhurried() Line {
 	return l
 }
 
-func compare(t *testing.T, line Line, got [2]outcome, wanted []Difference) {
-	t.Helper()
+// mismatch says what is wrong with the outcomes of a line, or returns "".
+func mismatch(line Line, got [2]outcome, wanted []Difference) string {
 	upstream, ours := got[0], got[1]
 	for _, d := range wanted {
 		if !d.excuses(line, upstream, ours) {
@@ -279,13 +278,14 @@ func compare(t *testing.T, line Line, got [2]outcome, wanted []Difference) {
 		}
 		switch {
 		case upstream == ours:
-			t.Errorf("%s\nno longer differs from upstream, but a difference is expected: %s", line, d.Reason)
+			return fmt.Sprintf("%s\nno longer differs from upstream, but a difference is expected: %s", line, d.Reason)
 		case (d.Code != AnyCode && ours.code != d.Code) || !strings.Contains(ours.stderr, d.Stderr):
-			t.Errorf("%s\nours\n%swant exit code %d and %q", line, ours, d.Code, d.Stderr)
+			return fmt.Sprintf("%s\nours\n%swant exit code %d and %q", line, ours, d.Code, d.Stderr)
 		}
-		return
+		return ""
 	}
 	if upstream != ours {
-		t.Errorf("%s\n--- upstream\n%s+++ ours\n%s", line, upstream, ours)
+		return fmt.Sprintf("%s\n--- upstream\n%s+++ ours\n%s", line, upstream, ours)
 	}
+	return ""
 }
