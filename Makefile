@@ -172,13 +172,11 @@ reference: ## build the upstream programs that tests compare with
 newest-reference:
 	@$(GO) run ./test/support/reference/build -newest >/dev/null
 
-downloads: newest-reference ## fetch and build all that the first tier and compat need, so that they run without a network
+# A system that does not ship etcd 3.4 skips its tests.
+downloads: reference ## fetch and build all that both tiers and compat need, so that they run without a network
 	$(GO) mod download
 	$(GO) tool -n -modfile=tools/kustomize.mod kustomize >/dev/null
 	$(GO) tool -n -modfile=tools/gotestsum.mod gotestsum >/dev/null
-
-# A system that does not ship etcd 3.4 skips its tests.
-downloads-long: downloads reference ## do the same for both tiers
 	if command -v apt-get >/dev/null; then $(GO) run ./test/support/reference/build etcd-3.4 >/dev/null; fi
 
 clean: ## remove build results

@@ -79,10 +79,10 @@ var mods embed.FS
 // All returns every program.
 func All() []Program { return append(append(OlderServers(), Etcdctl35, Kine), Newest()...) }
 
-// Newest returns the programs that the first tier of tests needs.
+// Newest returns the programs that most tests of the first tier need.
 func Newest() []Program { return []Program{Etcd37, Etcdctl, Etcdutl, Versitygw} }
 
-// OlderServers returns the supported etcd servers before the newest. Only the second tier of tests uses them.
+// OlderServers returns the supported etcd servers before the newest.
 func OlderServers() []Program { return []Program{Etcd35, Etcd36} }
 
 // Servers returns the etcd server of every supported version, oldest first.
