@@ -275,6 +275,9 @@ func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *s
 	}
 	defer func() { err = errors.Join(err, body.Close()) }()
 	stored := &storedData{Counted: stream.NewCounted(stream.WithContext(ctx, body)), size: size}
+	if s.manifest == nil {
+		stored.Hash = nil // there is nothing to compare it with
+	}
 	plain, decodeErr := s.decode(ctx, stored, opts, to, exam)
 	if decodeErr != nil && to.Err != nil {
 		return false, to.Err
@@ -319,9 +322,7 @@ func (s subject) decode(ctx context.Context, stored *storedData, opts Options, t
 		bound = ahead
 	}
 	plain := stream.NewChecked(bound)
-	if m := s.manifest; m == nil {
-		stored.Hash = nil // there is nothing to compare it with
-	} else if !encoded && m.StoredBytes == m.SnapshotBytes {
+	if m := s.manifest; m != nil && !encoded && m.StoredBytes == m.SnapshotBytes {
 		stored.shareHash(plain)
 	}
 	switch {
