@@ -73,7 +73,6 @@ func TestUpstreamsAbbreviationsKeepTheirMeaning(t *testing.T) {
 			check(sub)
 		}
 	}
-	cobra.EnablePrefixMatching = true
 	check(Tree("etcdctl", &cli.Env{}))
 }
 
