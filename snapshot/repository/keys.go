@@ -17,18 +17,21 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/codec"
 )
 
-// ParseRecipients parses age recipients of both kinds, one per line. It skips comments.
+// ParseRecipients parses age recipients of both kinds, one per line. It skips comments. age's errors quote their input, so
+// age gets only what looks like a public key: any other text may be a secret.
 func ParseRecipients(raw []byte) (all []age.Recipient, err error) {
 	for i, line := range strings.Split(string(text.Trimmed(raw)), "\n") {
 		var recipient age.Recipient
 		switch {
 		case line == "" || line[0] == '#':
 			continue
+		case len(strings.Fields(line)) > 1:
+			err = errors.New("a line must contain only a public key")
 		case strings.HasPrefix(line, "age1pq1"):
 			recipient, err = age.ParseHybridRecipient(line)
 		case strings.HasPrefix(line, "age1"):
 			recipient, err = age.ParseX25519Recipient(line)
-		default: // the line may be a secret, and age's parsers would quote it
+		default:
 			err = errors.New("a public key must begin with age1")
 		}
 		if err != nil {

@@ -24,6 +24,7 @@ func TestAFileHasRecipientsOfBothKinds(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", names, err, want)
 	}
 	for text, want := range map[string]string{
+		want[0] + " password=secret":     "error at line 1: a line must contain only a public key",
 		"# only a comment":               "no public key found",
 		want[0] + "\nAGE-SECRET-KEY-1QQ": "error at line 2: a public key must begin with age1",
 	} {
