@@ -43,14 +43,14 @@ type sink struct {
 // capture streams a snapshot from the best member into put. If that fails because of the
 // member, it tries the next one.
 func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put sink) (saved *Saved, err error) {
-	usable, failed, err := s.candidates(ctx)
+	usable, failed, err := s.candidates(ctx, opts.StallTimeout)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closeAll(usable)) }()
 	saved = &Saved{target: opts.Target, supersede: opts.Supersede, queue: opts.Queue}
 	for _, c := range failed {
-		saved.Failed = append(saved.Failed, s.memberError(ctx, c.endpoint, c.err))
+		saved.Failed = append(saved.Failed, &MemberError{c.endpoint, c.err})
 	}
 	for _, c := range usable {
 		c.awaitDefrag(ctx, opts.StallTimeout)

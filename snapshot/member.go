@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/output/progress"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -44,6 +45,8 @@ type Client interface {
 type Source struct {
 	Endpoints []string
 	Dial      func(ctx context.Context, endpoint string) (Client, error)
+	// Timeout is the time that the user allows for an answer, or 0. A save waits that long for a member that may be starting.
+	Timeout time.Duration
 	// Avoid is the ID of a member with other work. It is only used if no other member is as healthy.
 	Avoid uint64
 	// Presumed, if set, is the ID of a cluster that only may be the one that the user means. Save refuses it unless the
@@ -53,14 +56,6 @@ type Source struct {
 	Explain func(ctx context.Context, endpoint string, err error) error
 	// Defragmenting, if set, reports whether a member is currently being defragmented.
 	Defragmenting func(ctx context.Context, endpoint string) (bool, error)
-}
-
-// memberError returns the explained error of a member.
-func (s Source) memberError(ctx context.Context, endpoint string, err error) *MemberError {
-	if s.Explain != nil {
-		err = s.Explain(ctx, endpoint, err)
-	}
-	return &MemberError{endpoint, err}
 }
 
 // position is a place in the log of a cluster. It is zero if it is unknown, as without quorum.
@@ -88,16 +83,11 @@ type candidate struct {
 // candidates decides which member a save takes. It asks every endpoint, and returns the
 // members that can serve a snapshot, the best first, and the failed ones. The caller must
 // close the clients.
-func (s Source) candidates(ctx context.Context) (usable, failed []*candidate, err error) {
+func (s Source) candidates(ctx context.Context, stall time.Duration) (usable, failed []*candidate, err error) {
 	if len(s.Endpoints) == 0 {
 		return nil, nil, errors.New("save snapshot: no endpoints")
 	}
-	all := make([]*candidate, len(s.Endpoints))
-	var wg sync.WaitGroup
-	for i, endpoint := range s.Endpoints {
-		wg.Go(func() { all[i] = s.ask(ctx, endpoint) })
-	}
-	wg.Wait()
+	all := s.askUntilOneAnswers(ctx, stall)
 	if err := context.Cause(ctx); err != nil {
 		return nil, nil, errors.Join(err, closeAll(all))
 	}
@@ -117,6 +107,53 @@ func (s Source) candidates(ctx context.Context) (usable, failed []*candidate, er
 	awaitQuorum(ctx, usable)
 	slices.SortStableFunc(usable, compareCandidates)
 	return usable, failed, nil
+}
+
+// askUntilOneAnswers asks every endpoint. A silent member does not delay the save from another one. But if none answers, it
+// waits up to stall for one that accepts connections, because a member answers nothing while it is being defragmented.
+func (s Source) askUntilOneAnswers(ctx context.Context, stall time.Duration) []*candidate {
+	start := time.Now()
+	left := func(c *candidate) time.Duration {
+		if etcd.AcceptsConnections(c.err) {
+			return stall - time.Since(start)
+		}
+		if _, isDown := errors.AsType[*etcd.UnreachableError](c.err); isDown {
+			return s.Timeout - time.Since(start)
+		}
+		return 0
+	}
+	for timeout := askTimeout; ; {
+		all := s.askAll(ctx, timeout)
+		if ctx.Err() != nil || slices.ContainsFunc(all, func(c *candidate) bool { return c.err == nil }) {
+			return all
+		}
+		longest := left(slices.MaxFunc(all, func(a, b *candidate) int { return cmp.Compare(left(a), left(b)) }))
+		if longest <= 0 {
+			return all
+		}
+		timeout = max(askTimeout, min(s.Timeout, longest))
+	}
+}
+
+// askAll asks the endpoints at the same time, and explains their errors.
+func (s Source) askAll(ctx context.Context, timeout time.Duration) []*candidate {
+	defer progress.Waiting(ctx, "a member to answer")()
+	all := make([]*candidate, len(s.Endpoints))
+	var wg sync.WaitGroup
+	for i, endpoint := range s.Endpoints {
+		wg.Go(func() {
+			c := s.ask(ctx, endpoint, timeout)
+			if c.err != nil && s.Explain != nil {
+				c.err = s.Explain(ctx, endpoint, c.err)
+			}
+			if c.err != nil && c.busy {
+				c.err = hint.Replace(c.err, "the member is being defragmented, and answers when that ends; save again later, or raise --stall-timeout")
+			}
+			all[i] = c
+		})
+	}
+	wg.Wait()
+	return all
 }
 
 // awaitQuorum repeats the quorum read if it has failed on all members, as long as one of them knows a leader.
@@ -200,9 +237,9 @@ func closeAll(all []*candidate) error {
 }
 
 // ask checks whether a member responds, and whether it has quorum.
-func (s Source) ask(ctx context.Context, endpoint string) *candidate {
+func (s Source) ask(ctx context.Context, endpoint string, timeout time.Duration) *candidate {
 	c := &candidate{endpoint: endpoint}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	client, err := s.Dial(ctx, endpoint)
 	if err != nil { // the client may then be a nil pointer

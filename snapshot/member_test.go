@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -20,7 +21,7 @@ func TestASaveMayBeInterruptedWhileItConnects(t *testing.T) {
 		cancel()
 		return (*clientv3.Client)(nil), ctx.Err()
 	}
-	if _, _, err := (Source{Endpoints: []string{"m1"}, Dial: dial}).candidates(ctx); !errors.Is(err, context.Canceled) {
+	if _, _, err := (Source{Endpoints: []string{"m1"}, Dial: dial}).candidates(ctx, time.Minute); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want the interruption", err)
 	}
 }

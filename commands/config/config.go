@@ -71,6 +71,9 @@ Exit codes: 0 shown; 2 a setting or the configuration file is invalid.`,
 	}
 	minify := cmd.Flags().Bool("minify", false, "omit the other contexts, and all repositories except the default one")
 	cmd.RunE = a.Run(func(context.Context, []string) error {
+		if err := a.Global.Unusable(); err != nil {
+			return err
+		}
 		a.RemindOfOverride()
 		return a.Print(settingsResult(a, a.Global.Node(), a.Global.Settings(cmd.Flags()), *minify))
 	})

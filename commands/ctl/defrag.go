@@ -89,7 +89,7 @@ func runDefrag(ctx context.Context, t *tree, args []string, opts defragOptions) 
 	dials := make([]dialer, len(targets))
 	for i, ep := range targets {
 		var drop func()
-		dials[i], drop = t.defragDialer(ctx, c.At(ep))
+		dials[i], drop = t.defragDialer(ctx, c.At(ep).Apart())
 		defer drop()
 	}
 	if err := t.OneCluster(ctx, c); err != nil {

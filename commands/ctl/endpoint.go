@@ -42,7 +42,7 @@ func (t *tree) visit(ctx context.Context, c etcd.Config, targets []string, fn fu
 	var g errgroup.Group
 	for i, ep := range targets {
 		g.Go(func() error {
-			errs[i] = t.visitOne(ctx, c.At(ep), func(ctx context.Context, client *clientv3.Client) error { return fn(ctx, i, client) })
+			errs[i] = t.visitOne(ctx, c.At(ep).Apart(), func(ctx context.Context, client *clientv3.Client) error { return fn(ctx, i, client) })
 			return nil
 		})
 	}

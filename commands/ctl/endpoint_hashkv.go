@@ -91,7 +91,7 @@ func (t *tree) compareHashes(ctx context.Context, c etcd.Config, targets []strin
 	responses := make([]*pb.HashKVResponse, len(targets))
 	who := ask.NewAnswers()
 	for i, ep := range targets {
-		sources[i] = t.hashSource(c.At(ep), ep, revision, who, &responses[i])
+		sources[i] = t.hashSource(c.At(ep).Apart(), ep, revision, who, &responses[i])
 	}
 	hashes := ask.CompareHashes(ctx, sources)
 	if err := who.OneCluster(); err != nil {

@@ -83,7 +83,7 @@ func runEndpointHealth(ctx context.Context, t *tree, args []string, allMembers *
 	}
 	var wg sync.WaitGroup
 	for i, ep := range targets {
-		wg.Go(func() { all[i] = t.askHealth(ctx, c.At(ep)) })
+		wg.Go(func() { all[i] = t.askHealth(ctx, c.At(ep).Apart()) })
 	}
 	wg.Wait()
 	checked()

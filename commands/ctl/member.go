@@ -74,6 +74,9 @@ func (t *tree) runNativeMember(ctx context.Context, arg string, m memberCommand)
 	if err != nil {
 		return err
 	}
+	if err := maintain.MembersKnown(facts); err != nil {
+		return app.Judged(err)
+	}
 	member, err := cluster.Resolve(facts.Listed(), arg)
 	if err != nil {
 		return app.Judged(err)
@@ -150,11 +153,12 @@ func (t *tree) allow(change maintain.Change, err error) error {
 
 // noteQuorum prints the effect of a change on the quorum.
 func (t *tree) noteQuorum(change maintain.Change) {
-	if change.Before == change.After {
+	switch {
+	case change.Before != change.After:
+		t.Note("%s", change)
+	case change.Before.Serves(): // else this host has not seen enough voters
 		t.Note("before and after: %s", change.Before)
-		return
 	}
-	t.Note("%s", change)
 }
 
 // changeMembers sends a change to a live voter, preferably one that stays. It retries

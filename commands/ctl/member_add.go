@@ -86,7 +86,10 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 	for _, doubt := range peerURLDoubts(splitURLs(opts.peerURLs), facts.Listed()) {
 		t.Warn("%s", doubt)
 	}
-	change, err := maintain.GuardAdd(facts, opts.learner)
+	change, err := maintain.GuardAdd(facts, false)
+	if opts.learner {
+		change, err = maintain.GuardAddLearner(facts)
+	}
 	if opts.dryRun && (err == nil || t.Global.Force) {
 		return t.planAddition(args[0], opts, facts.Listed(), change)
 	}

@@ -37,8 +37,8 @@ leadership; if that fails, the command warns and continues.
 
   etcdkit member remove m3
 
-Exit codes: 0 removed; 1 failed; 2 wrong usage; 5 not confirmed, or refused: the
-quorum is or would be lost (--force overrides).`),
+Exit codes: 0 removed; 1 failed; 2 wrong usage; 4 no endpoint lists the members;
+5 not confirmed, or refused: the quorum is or would be lost (--force overrides).`),
 		RunE: t.run(func(ctx context.Context, args []string) error {
 			return t.runMember(ctx, args, memberCommand{
 				guard: maintain.GuardRemove, confirm: t.confirmRemoval, dry: dryRun,
@@ -244,6 +244,9 @@ func (t *tree) promoteWhenReady(ctx context.Context, args []string, opts promote
 	facts, err := t.facts(ctx)
 	if err != nil {
 		return err
+	}
+	if err := maintain.MembersKnown(facts); err != nil {
+		return app.Judged(err)
 	}
 	member, left, err := t.awaitName(ctx, facts.Listed(), args[0], cmp.Or(max(0, opts.deadline), maintain.DefaultPromoteDeadline))
 	if err != nil {

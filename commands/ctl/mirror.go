@@ -100,7 +100,7 @@ func (o *mirrorOptions) destination(t *tree, endpoint string) (etcd.Config, erro
 	c.Endpoints = []string{endpoint}
 	c.DialTimeout, c.KeepAliveTime, c.KeepAliveTimeout = global.DialTimeout, global.KeepAliveTime, global.KeepAliveTimeout
 	c.MaxRequestBytes, c.MaxRecvBytes = global.MaxRequestBytes, global.MaxRecvBytes
-	c.FailFast = global.FailFast
+	c.FailFast, c.Patience = global.FailFast, etcd.NewPatience(t.Global.GivenTimeout(t.Env))
 	c.Log = t.Logger()
 	if t.upstream() {
 		c.Log = t.upstreamLog().Named("etcd-client")

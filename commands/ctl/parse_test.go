@@ -51,7 +51,10 @@ func TestTxnIsParsed(t *testing.T) {
 		"a quoted value has lines":        {cli.Native, "val(\"a\") = \"1\n2\"\n\nput a \"1\n\n2\"\nput b '3\n4'\n\n\n", [3]int{1, 2, 0}, ""},
 		"a quote stays open":              {cli.Native, "\nput a \"1\n\n\n", [3]int{}, "missing closing quote"},
 		"an apostrophe in a word":         {cli.Native, "\nput a it's\n\n\n", [3]int{0, 1, 0}, ""},
-		"the last list does not end":      {cli.Native, "\n\nput a b\n", [3]int{}, "missing empty line"},
+		"the last empty line is missing":  {cli.Native, "\n\nput a b\n", [3]int{0, 0, 1}, ""},
+		"the last line is cut off":        {cli.Native, "\n\nput a b", [3]int{}, "missing empty line"},
+		"the second list does not end":    {cli.Native, "\nput a b\n", [3]int{}, "missing empty line"},
+		"upstream needs the last line":    {cli.Upstream, "\n\nput a b\n", [3]int{}, "EOF"},
 		"help is no request":              {cli.Native, "\nget a --help\n\n\n", [3]int{}, "invalid txn request"},
 		"completion is no request":        {cli.Upstream, "\ncompletion bash\n\n\n", [3]int{}, "invalid txn request"},
 	} {

@@ -69,7 +69,7 @@ func endSession(ctx context.Context, s *concurrency.Session, ttl int) error {
 	default:
 	}
 	s.Orphan()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	ctx, cancel := etcd.Bound(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	if _, err := s.Client().Revoke(ctx, s.Lease()); err != nil {
 		return fmt.Errorf("could not revoke lease %s, which expires within %s: %w",

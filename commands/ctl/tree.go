@@ -37,6 +37,7 @@ func (t *tree) run(fn func(ctx context.Context, args []string) error) func(*cobr
 // nothing after a signal, unless it returns an app.CodeError.
 func (t *tree) runIn(cmd *cobra.Command, args []string, fn func(context.Context, []string) error) error {
 	if !t.upstream() {
+		t.WaitLikeUpstream(cmd)
 		err := t.Run(fn)(cmd, args)
 		if both, ok := errors.AsType[*rewordedError](err); ok {
 			return both.native

@@ -9,17 +9,19 @@ import (
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 const txnHelp = `Runs a transaction that it reads from standard input as three lists: the
 conditions, the requests to run if all conditions are true, and the requests to
-run otherwise. Each list ends with exactly one empty line. Text after the third
-list is an error.
+run otherwise. Each list ends with exactly one empty line, which is optional after
+the third list. Text after that list is an error.
 
 A condition is TARGET("KEY") OP "VALUE". TARGET is value, version, create, mod
 or lease (in hexadecimal). OP is =, !=, < or >. A request is a get, put or del
@@ -66,7 +68,7 @@ func runTxn(ctx context.Context, t *tree, args []string, interactive bool) error
 		return err
 	}
 	if !t.upstream() {
-		if err := t.guard(ctx, client, true, slices.Concat(tx.success, tx.failure)...); err != nil {
+		if err := t.guardTxn(ctx, client, tx); err != nil {
 			return err
 		}
 	}
@@ -77,6 +79,20 @@ func runTxn(ctx context.Context, t *tree, args []string, interactive bool) error
 		return err
 	}
 	return t.print(t.txnResult((*pb.TxnResponse)(resp)))
+}
+
+// guardTxn runs the guard of the writes, whose cost grows with their number. So for a long transaction, it first sends as
+// many trivial reads, which etcd refuses if it would refuse the transaction.
+func (t *tree) guardTxn(ctx context.Context, client *clientv3.Client, tx transaction) error {
+	if n := max(len(tx.success), len(tx.failure)); n > guardsAtOnce && !t.Global.Yes {
+		reads := slices.Repeat([]clientv3.Op{clientv3.OpGet("\x00", clientv3.WithCountOnly(), clientv3.WithSerializable())}, n)
+		ctx, cancel := t.Timeout(ctx)
+		defer cancel()
+		if _, err := client.Txn(ctx).Else(reads...).Commit(); etcd.Is(err, rpctypes.ErrTooManyOps) {
+			return err
+		}
+	}
+	return t.guard(ctx, client, true, slices.Concat(tx.success, tx.failure)...)
 }
 
 // transaction is the transaction read from standard input.

@@ -23,6 +23,12 @@ const txnLayout = "exactly one empty line ends each list: the conditions, the su
 // but a program may keep the pipe open until it has read the result.
 const pipeGrace = 250 * time.Millisecond
 
+// mayEnd reports whether err is the end of an input that lacks only its last empty line, which editors and shells remove.
+// On a terminal, the end of the input cancels the transaction.
+func (p *txnParser) mayEnd(err error) bool {
+	return errors.Is(err, io.EOF) && p.lists == 2 && !p.t.upstream() && !p.t.InTTY && !p.typed
+}
+
 // unfinished returns the error for an input that ends before its third list does. rest follows its last line break.
 func (p *txnParser) unfinished(rest string) error {
 	open := []string{"conditions", "success requests", "failure requests"}[p.lists:]

@@ -63,7 +63,7 @@ func (p *txnParser) line(open func(string) bool) (string, error) {
 	}
 	p.lines += strings.Count(line, "\n")
 	switch {
-	case err == nil && strings.TrimSpace(line) == "":
+	case (err == nil || p.mayEnd(err)) && strings.TrimSpace(line) == "":
 		p.lists++
 		return "", nil
 	case err == nil:

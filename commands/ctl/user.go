@@ -221,11 +221,11 @@ func (t *tree) warnOfRoot(ctx context.Context, client *clientv3.Client, user, gr
 	if t.upstream() {
 		return
 	}
-	if granted == rootRole {
+	switch r, err := client.UserGet(ctx, user); {
+	case err != nil, len(r.Roles) < 2, !slices.Contains(r.Roles, rootRole):
+	case granted == rootRole:
 		t.Warn("with the role root, user %s has all permissions; their narrower roles no longer have any effect", user)
-		return
-	}
-	if r, err := client.UserGet(ctx, user); err == nil && slices.Contains(r.Roles, rootRole) {
+	default:
 		t.Warn("user %s already has all permissions from the role root, so the role %s has no effect", user, granted)
 	}
 }

@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -188,16 +189,20 @@ func (c *writeCheck) kubePrefixIn(ctx context.Context, op clientv3.Op) (string, 
 	if prefix := c.knownAbove(op); prefix != "" {
 		return prefix, nil
 	}
-	if prefix, err := c.dirs.Around(string(op.KeyBytes())); prefix != "" || err != nil || len(op.RangeBytes()) == 0 {
+	from, end := string(op.KeyBytes()), string(op.RangeBytes())
+	prefix, err := c.dirs.Around(from)
+	// A user who may not read the directories around the keys is judged by the keys themselves.
+	isLeftOpen := errors.Is(err, rpctypes.ErrPermissionDenied) && !op.IsPut() && !kube.HasUsualName(from)
+	if !isLeftOpen && (prefix != "" || err != nil || end == "") {
 		return prefix, err
 	}
 	if known := overlapping(op, c.known); len(known) > 0 {
 		return known[0], nil
 	}
-	if prefix, err := c.dirs.Around(usualPrefixesIn(op)...); prefix != "" || err != nil {
+	if prefix, err := c.dirs.Around(usualPrefixesIn(op)...); prefix != "" || unlessDenied(err) != nil {
 		return prefix, err
 	}
-	return c.prober.Within(ctx, c.keys.ReadRange, string(op.KeyBytes()), string(op.RangeBytes()))
+	return c.prober.Within(ctx, c.keys.ReadRange, from, cmp.Or(end, from+"\x00"))
 }
 
 // usualPrefixesIn returns the first possible key of each usual prefix that overlaps the range of op.

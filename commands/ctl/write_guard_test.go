@@ -25,14 +25,15 @@ func TestDeletionsThatTouchKubernetes(t *testing.T) {
 		"/registry/namespaces/default", "/registry/pods/ns/a",
 		"/kubernetes.io/namespaces/default", "/kubernetes.io/secrets/ns/a",
 		"/openshift.io/routes/ns/a",
-		"/tenants/one/namespaces/default", "/tenants/one/configmaps/ns/a",
+		"/tenants/one/namespaces/default",
 		"/a/b/c/d/e/f/secrets/ns/a",
-		"/app/users/a", "/app/templates/a",
+		"/app/users/a", "/app/templates/a", "/app/namespaces/a", "/app/secrets/a/b",
 	} {
 		if _, err := client.Put(t.Context(), key, ""); err != nil {
 			t.Fatal(err)
 		}
 	}
+	etcdtest.PutEach(t, client, 1, "k8s\x00", func(int) string { return "/tenants/one/configmaps/ns/a" })
 	prefix := func(key string) clientv3.Op { return clientv3.OpDelete(key, clientv3.WithPrefix()) }
 	for name, tc := range map[string]struct {
 		op    clientv3.Op
@@ -47,12 +48,15 @@ func TestDeletionsThatTouchKubernetes(t *testing.T) {
 		"another prefix":                             {op: prefix("/tenants/one/configmaps/"), want: "under /tenants/one?"},
 		"a range around one that nobody usually has": {op: prefix("/ten"), want: "under /tenants/one?"},
 		"other programs' keys":                       {op: prefix("/app/")},
+		"a write beside another program's secrets":   {op: clientv3.OpPut("/app/color", "x")},
+		"a write into them":                          {op: clientv3.OpPut("/app/secrets/a/c", "x")},
+		"a write beside objects":                     {op: clientv3.OpPut("/tenants/one/color", "x"), want: "under /tenants/one?"},
 		"names of only one kind":                     {op: prefix("/a/b/c/d/e/f/secrets/")},
 		"which the node's files tell":                {op: prefix("/a/b/c/d/e/f/secrets/"), known: []string{"/a/b/c/d/e/f"}, want: "under /a/b/c/d/e/f?"},
 		"and a range around it":                      {op: prefix("/a/b"), known: []string{"/a/b/c/d/e/f"}, want: "under /a/b/c/d/e/f?"},
 		"beside a known one":                         {op: prefix("/app/"), known: []string{"/a/b/c/d/e/f"}},
 		"a neighbour that begins the same":           {op: prefix("/app/users"), known: []string{"/app/user"}},
-		"everything":                                 {op: clientv3.OpDelete("\x00", clientv3.WithFromKey()), want: "delete 10 keys of cluster [0-9a-f]+: the whole keyspace?"},
+		"everything":                                 {op: clientv3.OpDelete("\x00", clientv3.WithFromKey()), want: "delete 12 keys of cluster [0-9a-f]+: the whole keyspace?"},
 		"everything by another name":                 {op: prefix("/"), want: "the whole keyspace, because the cluster has no other keys?"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -147,7 +151,7 @@ func (c *valueCounter) Do(ctx context.Context, op clientv3.Op) (clientv3.OpRespo
 func TestADeletionStopsReadingAtAControlPlane(t *testing.T) {
 	t.Parallel()
 	client, cost := etcdtest.MeteredClient(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
-	etcdtest.PutEach(t, client, 2, "x", func(i int) string { return []string{"/app/a/configmaps/a/b", "/app/a/namespaces/a"}[i] })
+	etcdtest.PutEach(t, client, 2, "k8s\x00", func(i int) string { return []string{"/app/a/configmaps/a/b", "/app/a/namespaces/a"}[i] })
 	const pods = 5000
 	etcdtest.PutEach(t, client, pods, "x", func(i int) string { return fmt.Sprint("/app/a/pods/a/", i) })
 	if prefix, err := kubePrefixInApp(t, client); prefix != "/app/a" || err != nil || cost.Listed() >= pods {
@@ -168,13 +172,44 @@ func TestTheGuardDoesNotAskAUserAboutItsOwnDirectory(t *testing.T) {
 	}
 }
 
+func TestADeletionIsJudgedByItsRangeIfTheUserCanReadNothingElse(t *testing.T) {
+	t.Parallel()
+	endpoints := etcdtest.Start(t, embedded.Options{}).Endpoints()
+	root := etcdtest.Client(t, endpoints...)
+	cases := []struct{ prefix, value, want string }{
+		{"/service/shop/", "x", ""},
+		{"/registry/images/", "x", ""},
+		{"/tenants/one/pods/", "k8s\x00", "Kubernetes objects under /tenants/one?"},
+		{"/registry/example.com/", "{}", "(this user has no permission to check)?"},
+	}
+	var users []etcdtest.User
+	for i, tc := range cases {
+		etcdtest.PutEach(t, root, 1, tc.value, func(int) string { return tc.prefix + "a/b" })
+		users = append(users, etcdtest.User{Name: fmt.Sprint("app", i), Password: "app", Prefix: tc.prefix})
+	}
+	etcdtest.EnableAuth(t, root, "root", users...)
+	for i, tc := range cases {
+		client := etcdtest.ClientOf(t, clientv3.Config{Endpoints: endpoints, Username: users[i].Name, Password: "app"})
+		for _, op := range []clientv3.Op{clientv3.OpDelete(tc.prefix + "a/b"), clientv3.OpDelete(tc.prefix, clientv3.WithPrefix())} {
+			questions, err := newWriteCheck(client, time.Minute, nil).questions(t.Context(), op)
+			if got := strings.Join(questions, ""); err != nil || (got == "") != (tc.want == "") || !strings.HasSuffix(got, tc.want) {
+				t.Errorf("%s: got %q, %v; want %q", op.KeyBytes(), got, err, tc.want)
+			}
+		}
+		questions, err := newWriteCheck(client, time.Minute, nil).questions(t.Context(), clientv3.OpDelete("/service/", clientv3.WithPrefix()))
+		if err != nil || len(questions) != 1 {
+			t.Errorf("a range that %s cannot read: got %q, %v", users[i].Name, questions, err)
+		}
+	}
+}
+
 func TestTheGuardJudgesManyWritesTogether(t *testing.T) {
 	t.Parallel()
 	for limit, mostRequests := range map[uint]int{128: 8, 8: 140, 2: 900} { // --max-txn-ops
 		endpoints := etcdtest.Start(t, embedded.Options{Configure: func(_ int, c *embed.Config) { c.MaxTxnOps = limit }}).Endpoints()
 		client, cost := etcdtest.MeteredClient(t, endpoints...)
 		for _, kind := range []string{"pods", "secrets"} {
-			etcdtest.PutEach(t, client, 1, "x", func(int) string { return "/app/77/" + kind + "/a/b" })
+			etcdtest.PutEach(t, client, 1, "k8s\x00", func(int) string { return "/app/77/" + kind + "/a/b" })
 		}
 		var ops []clientv3.Op
 		for i := range 60 {

@@ -136,6 +136,9 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return err
 	}
+	if !f.cluster && len(a.Global.Conn.Endpoints) == 1 { // else the save goes on with another member
+		a.WaitLikeUpstream(f.cmd)
+	}
 	opts, err := f.backupOptions(a, located)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/peers"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/snapshot"
 )
 
@@ -46,6 +47,7 @@ func clusterSource(ctx context.Context, a *app.App, r reach, metricsURLs []strin
 	}
 	src := snapshot.Source{
 		Endpoints: endpoints,
+		Timeout:   conn.Patience.Limit(),
 		Dial: func(ctx context.Context, endpoint string) (snapshot.Client, error) {
 			return a.Dial(ctx, conn.At(endpoint))
 		},
@@ -70,6 +72,9 @@ func clusterSource(ctx context.Context, a *app.App, r reach, metricsURLs []strin
 				src.Presumed, err = a.AskClusterID(ctx)
 			}
 		}
+	}
+	if etcd.AcceptsConnections(err) { // a login waits for a defragmentation, and so does the save
+		return src, nil
 	}
 	if err != nil {
 		return src, fmt.Errorf("list members: %w", err)

@@ -35,7 +35,7 @@ func (r *maintenance) gather(ctx context.Context) (cluster.Facts, error) {
 	access.Handshake = nil
 	facts, err := ask.Gather(ctx, access, r.endpoints, cluster.Options{Reads: 1, Timeout: etcd.GivenTimeout(ctx, 0)})
 	if err == nil {
-		err = membersKnown(facts)
+		err = MembersKnown(facts)
 	}
 	r.addEndpoints(facts)
 	return facts, err

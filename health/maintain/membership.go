@@ -46,14 +46,28 @@ func GuardAdd(facts cluster.Facts, learner bool) (Change, error) {
 	if !learner {
 		c.After = c.Before.With(false)
 	}
-	next := "add it as a learner and promote it once it has caught up"
+	what, next := "add the voter", "add it as a learner and promote it once it has caught up"
+	if learner {
+		what = "add the learner"
+	}
 	if !hasRoom(facts) { // etcd would refuse a learner, too
 		next = cluster.AliveFirst(facts) + ", or remove them with member remove"
 	}
-	if err := c.guard(facts, "add the voter", next); err != nil {
+	if err := c.guard(facts, what, next); err != nil {
 		return c, err
 	}
 	return c, roomForMember(facts)
+}
+
+// GuardAddLearner is GuardAdd for a learner that is added by itself. That cannot cost the quorum, so the error only says
+// that etcd would refuse it. If this host cannot see whether etcd would, there is no error.
+func GuardAddLearner(facts cluster.Facts) (Change, error) {
+	c, err := GuardAdd(facts, true)
+	isDown := func(m cluster.Member) bool { return !m.Learner && !cluster.MayLive(facts, m) }
+	if len(facts.Listed()) == 0 || (cluster.ReadsServed(facts) && !slices.ContainsFunc(facts.Listed(), isDown)) {
+		return c, nil
+	}
+	return c, err
 }
 
 // GuardRemove returns the effect of removing the member on quorum, and ErrRefused if the cluster
@@ -65,6 +79,9 @@ func GuardRemove(facts cluster.Facts, id uint64) (Change, error) {
 	if err != nil {
 		return c, err
 	}
+	if m.Learner && cluster.ReadsServed(facts) { // it has no vote, so the voters that this host cannot see do not matter
+		return c, nil
+	}
 	if !m.Learner {
 		c.After = c.Before.Without(m.Life())
 	}
@@ -75,7 +92,7 @@ func GuardRemove(facts cluster.Facts, id uint64) (Change, error) {
 func listedMember(facts cluster.Facts, id uint64) (cluster.Member, error) {
 	i := slices.IndexFunc(facts.Members, func(m cluster.Member) bool { return m.ID == id && m.Listed })
 	if i < 0 {
-		return cluster.Member{}, cmp.Or(membersKnown(facts), fmt.Errorf("%w with the ID %s in the cluster", cluster.ErrNoMember, output.ID(id)))
+		return cluster.Member{}, cmp.Or(MembersKnown(facts), fmt.Errorf("%w with the ID %s in the cluster", cluster.ErrNoMember, output.ID(id)))
 	}
 	return facts.Members[i], nil
 }
@@ -130,7 +147,7 @@ var errNotAlive = errors.New("the member is not alive")
 // guard returns ErrRefused if the cluster has no quorum, or would lose it. what describes the
 // change, next is the next step.
 func (c Change) guard(facts cluster.Facts, what, next string) error {
-	if err := membersKnown(facts); err != nil {
+	if err := MembersKnown(facts); err != nil {
 		return err
 	}
 	switch {

@@ -440,7 +440,7 @@ func voter(facts cluster.Facts) (cluster.Member, error) {
 
 // voterWithQuorum returns ErrRefused if the cluster has no quorum.
 func voterWithQuorum(facts cluster.Facts) error {
-	if err := membersKnown(facts); err != nil {
+	if err := MembersKnown(facts); err != nil {
 		return err
 	}
 	voting := cluster.VotingOf(facts.Members)

@@ -19,9 +19,9 @@ const (
 	askVoterNext = "learners and proxies cannot return it: pass the endpoint of a voter with --endpoints"
 )
 
-// membersKnown returns ErrUnknown with the cause at each endpoint, if none of them returned the member list. Without it, nothing is
+// MembersKnown returns ErrUnknown with the cause at each endpoint, if none of them returned the member list. Without it, nothing is
 // known about quorum.
-func membersKnown(facts cluster.Facts) error {
+func MembersKnown(facts cluster.Facts) error {
 	if len(facts.Listed()) > 0 {
 		return nil
 	}

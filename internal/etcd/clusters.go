@@ -128,7 +128,7 @@ func askOnce[T any](ctx context.Context, c Config, request func(context.Context,
 	if err != nil {
 		return none, err
 	}
-	f := &failFast{patience: refusedAfter}
+	f := &failFast{patience: refusedAfter, conn: c}
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(f.unary))
 	cfg.Context = ctx
 	client, err := clientv3.New(cfg)

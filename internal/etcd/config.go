@@ -56,6 +56,7 @@ type Config struct {
 	// FailFast ends a request within a second if all endpoints are unreachable,
 	// instead of retrying until its deadline.
 	FailFast bool
+	Patience *Patience   // delays FailFast
 	Log      *zap.Logger // nil means none
 }
 
@@ -127,7 +128,7 @@ func (c Config) Client() (clientv3.Config, error) {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(c.reportWait))
 	}
 	if c.FailFast {
-		f := &failFast{patience: giveUpAfter}
+		f := &failFast{patience: giveUpAfter, conn: c}
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(f.unary), grpc.WithChainStreamInterceptor(f.stream))
 	}
 	if c.Auth.Password != "" && len(c.Endpoints) == 1 { // with several endpoints, a hanging member would block the logins at the others

@@ -97,6 +97,9 @@ func IsSilent(err error) bool {
 	return silent
 }
 
+// AcceptsConnections reports whether Diagnose has found an endpoint that accepts connections, but has not answered.
+func AcceptsConnections(err error) bool { return IsSilent(err) || errors.Is(err, ErrHung) }
+
 // silentError is the error of a request to an endpoint that is reachable.
 type silentError struct {
 	endpoint string

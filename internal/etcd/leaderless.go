@@ -49,7 +49,7 @@ func (c Config) IsLeaderless(ctx context.Context) bool {
 
 // requireLeader sends a request that a member without a leader refuses before it checks credentials.
 func (c Config) requireLeader(ctx context.Context) error {
-	c.Auth, c.FailFast = Auth{}, true
+	c.Auth, c.FailFast, c.Patience = Auth{}, true, nil
 	cfg, err := c.Client()
 	if err != nil {
 		return err

@@ -79,8 +79,23 @@ func (c Config) withConn(ctx context.Context, addr string, talk func(net.Conn) e
 	return talk(conn)
 }
 
+// mistakeError is a cause of a failed connection that no wait will end.
+type mistakeError struct{ error }
+
+func (e mistakeError) Unwrap() error { return e.error }
+
+// tlsMistake is hint.With for settings of TLS that do not fit the server.
+func tlsMistake(err error, format string, args ...any) error {
+	return hint.With(mistakeError{err}, format, args...)
+}
+
+// hasMistake reports whether no endpoint can ever be reached with these settings of TLS.
+func (c Config) hasMistake(ctx context.Context) bool {
+	return !slices.ContainsFunc(c.probeAll(ctx), func(cause error) bool { return !errors.As(cause, &mistakeError{}) })
+}
+
 func plainServer() error {
-	return hint.With(errors.New("the server does not speak TLS on this port"), "use http:// in --endpoints and omit --cacert, --cert and --key")
+	return tlsMistake(errors.New("the server does not speak TLS on this port"), "use http:// in --endpoints and omit --cacert, --cert and --key")
 }
 
 // ErrConnectionRefused means that the host answers, but nothing listens on the port.
@@ -158,25 +173,25 @@ func (c Config) explainTLS(err error) error {
 	case errors.As(err, &record):
 		return plainServer()
 	case errors.As(err, &unknown) && c.emptyCA():
-		return hint.With(fmt.Errorf("--cacert %s contains no certificate", c.TLS.CACert), "a CA file must be PEM and contain BEGIN CERTIFICATE")
+		return tlsMistake(fmt.Errorf("--cacert %s contains no certificate", c.TLS.CACert), "a CA file must be PEM and contain BEGIN CERTIFICATE")
 	case errors.As(err, &unknown):
-		return hint.With(fmt.Errorf("the server's certificate is not trusted: %w", unknown), "%s", c.caHint())
+		return tlsMistake(fmt.Errorf("the server's certificate is not trusted: %w", unknown), "%s", c.caHint())
 	case errors.As(err, &host):
-		return hint.With(fmt.Errorf("the server's certificate is for another host name: %w", host), "use a host name or address from the certificate in --endpoints")
+		return tlsMistake(fmt.Errorf("the server's certificate is for another host name: %w", host), "use a host name or address from the certificate in --endpoints")
 	case errors.As(err, &invalid):
-		return hint.With(fmt.Errorf("the server's certificate is not valid: %w", invalid), "if the certificate has expired, renew it on the server; otherwise check this machine's clock")
+		return tlsMistake(fmt.Errorf("the server's certificate is not valid: %w", invalid), "if the certificate has expired, renew it on the server; otherwise check this machine's clock")
 	}
 	message := err.Error()
 	switch {
 	case strings.Contains(message, "certificate required"), strings.Contains(message, "bad certificate") && c.TLS.Cert == "":
-		return hint.With(errors.New("the server requires a client certificate"), "set --cert and --key")
+		return tlsMistake(errors.New("the server requires a client certificate"), "set --cert and --key")
 	case strings.Contains(message, "bad certificate"), strings.Contains(message, "unknown certificate authority"),
 		strings.Contains(message, "expired certificate"), strings.Contains(message, "unknown certificate"), strings.Contains(message, "unsupported certificate"):
 		if pair, _ := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key); pair.Leaf != nil && !Permits(pair.Leaf, x509.ExtKeyUsageClientAuth) {
-			return hint.With(fmt.Errorf("%w: %s is only for servers, because its extended key usage lacks clientAuth", ErrCertificateRejected, c.TLS.Cert),
+			return tlsMistake(fmt.Errorf("%w: %s is only for servers, because its extended key usage lacks clientAuth", ErrCertificateRejected, c.TLS.Cert),
 				"set --cert and --key to a client certificate of the same CA, such as that of the API server")
 		}
-		return hint.With(fmt.Errorf("%w: %w", ErrCertificateRejected, err),
+		return tlsMistake(fmt.Errorf("%w: %w", ErrCertificateRejected, err),
 			"check that the certificate in --cert has not expired and is signed by the server's --trusted-ca-file; etcd reads that file only when it starts")
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 		return hint.With(fmt.Errorf("tls handshake: %w", err), "%s", listenNext)
@@ -250,7 +265,7 @@ func probePlain(conn net.Conn) error {
 var errClosed = errors.New("the server closed the connection")
 
 func tlsServer() error {
-	return hint.With(errors.New("the server requires TLS"), "use https:// in --endpoints and set --cacert (and --cert, --key)")
+	return tlsMistake(errors.New("the server requires TLS"), "use https:// in --endpoints and set --cacert (and --cert, --key)")
 }
 
 // answersTLS returns nil if the server takes part in a TLS handshake, whether or not it

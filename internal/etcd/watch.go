@@ -32,7 +32,7 @@ func Watch(ctx context.Context, watcher clientv3.Watcher, key string, from int64
 	go func() {
 		defer close(w.out)
 		end := w.forward(ctx, first)
-		for isPassing(end.Err()) && time.Since(w.lastServed) < leaderWait && sleep.For(ctx, resumeEvery) == nil {
+		for isPassing(end.Err()) && time.Since(w.lastServed) < GivenTimeout(ctx, leaderWait) && sleep.For(ctx, resumeEvery) == nil {
 			end = w.forward(ctx, open())
 		}
 		if end.Err() != nil {

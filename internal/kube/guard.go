@@ -11,12 +11,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Verdicts say which directories are prefixes of Kubernetes. They are for guards, so the names of
-// [markerKinds] suffice, whatever their values are: an unneeded question is better than an unwanted deletion.
+// Verdicts say which directories are prefixes of Kubernetes. For one of the [UsualPrefixes], the names of
+// [markerKinds] suffice, whatever their values are. Elsewhere, other programs use the same names, so the values decide.
 type Verdicts struct{ byDir map[string]*verdict }
 
 type verdict struct {
 	objects []string // the keys to change that may be objects in this directory
+	isNamed bool     // it has enough of the markerKinds
 	isKube  bool
 	err     error
 }
@@ -41,7 +42,7 @@ func (v Verdicts) Around(keys ...string) (prefix string, denied error) {
 }
 
 // Judge judges the directories around keys that are about to change. It reads the first name of a few
-// resources in one round trip. It reads values only if these leave open whether one of the keys is an object.
+// resources in one round trip. It reads values only if these leave open whether one of the keys belongs to Kubernetes.
 func (p Prober) Judge(ctx context.Context, keys ...string) Verdicts {
 	v := Verdicts{map[string]*verdict{}}
 	for _, key := range keys {
@@ -77,7 +78,9 @@ func (p Prober) judge(ctx context.Context, v Verdicts) {
 	for _, one := range names {
 		markers, enough := markerDirs(one.dir)
 		markers = slices.DeleteFunc(markers, func(marker string) bool { return !hasKeyIn(one.found, marker) })
-		v.byDir[one.dir].isKube, v.byDir[one.dir].err = len(markers) >= enough, one.err
+		verdict := v.byDir[one.dir]
+		verdict.isNamed, verdict.err = len(markers) >= enough, one.err
+		verdict.isKube = verdict.isNamed && slices.Contains(UsualPrefixes(), one.dir)
 	}
 
 	var values []*probe
@@ -100,11 +103,12 @@ func (p Prober) judge(ctx context.Context, v Verdicts) {
 
 // evidence returns the keys whose values can decide what the names of a directory have left open.
 func (v Verdicts) evidence(names *probe) []string {
-	keys := slices.DeleteFunc(slices.Clone(v.byDir[names.dir].objects), func(key string) bool {
+	verdict := v.byDir[names.dir]
+	keys := slices.DeleteFunc(slices.Clone(verdict.objects), func(key string) bool {
 		prefix, _ := v.Around(key)
 		return prefix != ""
 	})
-	if len(keys) == 0 || len(names.found) == 0 {
+	if verdict.isKube || len(names.found) == 0 || (len(keys) == 0 && !verdict.isNamed) {
 		return nil
 	}
 	for _, kv := range names.found {
@@ -122,7 +126,11 @@ func (v Verdicts) evidence(names *probe) []string {
 func (p Prober) Within(ctx context.Context, read RangeReader, from, end string) (string, error) {
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
-	names := nameSearch{kinds: map[string][]string{}}
+	names := nameSearch{kinds: map[string][]string{}, isKube: func(dir string) bool {
+		v := Verdicts{map[string]*verdict{dir: {}}}
+		p.judge(ctx, v) // after an error, the values in the range decide
+		return v.byDir[dir].isKube
+	}}
 	var finder Finder
 	err := finder.AddRange(reading, func(ctx context.Context, from, end string, keysOnly bool, visit func(key, value []byte)) error {
 		return read(ctx, from, end, keysOnly, func(key, value []byte) {
@@ -150,11 +158,18 @@ func (p Prober) Within(ctx context.Context, read RangeReader, from, end string) 
 		}
 	}
 	p.judge(ctx, v)
-	return v.Around(names.last)
+	prefix, err := v.Around(names.last)
+	return prefix, unlessDenied(err)
 }
 
-// nameSearch looks for a directory with enough of the [markerKinds] in sorted keys.
+// maxNamedDirs is the number of directories that a nameSearch has judged before it gives up, because each takes round trips.
+const maxNamedDirs = 8
+
+// nameSearch ends the reading of a range early. It looks for a directory with enough of the [markerKinds] in sorted keys.
 type nameSearch struct {
+	isKube func(dir string) bool
+	judged int // directories
+
 	last   string
 	kinds  map[string][]string // found so far, by directory around last
 	prefix string              // the result
@@ -171,7 +186,11 @@ func (s *nameSearch) add(key string) bool {
 			continue
 		}
 		s.kinds[dir] = append(s.kinds[dir], kind)
-		if len(s.kinds[dir]) >= enough {
+		if len(s.kinds[dir]) != enough || s.judged == maxNamedDirs {
+			continue
+		}
+		s.judged++
+		if s.isKube(dir) {
 			s.prefix = shownPrefix(dir)
 		}
 	}

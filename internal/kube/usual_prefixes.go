@@ -17,6 +17,11 @@ func IsBelowUsualPrefix(key string) bool {
 	})
 }
 
+// HasUsualName reports whether a key is below a resource or an API group in one of UsualPrefixes.
+func HasUsualName(key string) bool {
+	return slices.ContainsFunc(UsualPrefixes(), func(prefix string) bool { return hasDir([]byte(key), prefix) && mayBeObject(prefix, key) })
+}
+
 const openshiftPrefix = "/openshift.io"
 
 // markerKinds returns kinds of objects that identify the prefix of an API server.

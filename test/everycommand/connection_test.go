@@ -69,7 +69,7 @@ func TestAnEndpointThatIsNoneIsWrongUsageAndShowsNoPassword(t *testing.T) {
 	t.Parallel()
 	for endpoints, want := range map[string]string{
 		"":                              "no endpoints",
-		"127.0.0.1:1,":                  `invalid endpoint ""`,
+		"127.0.0.1:1,,127.0.0.1:2":      `invalid endpoint ""`,
 		"ftp://127.0.0.1:1":             "unknown scheme ftp",
 		"localhost":                     `invalid endpoint "localhost"`,
 		"http://":                       `invalid endpoint "http://"`,

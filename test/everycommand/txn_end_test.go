@@ -19,7 +19,7 @@ func TestATransactionEndsAfterItsThirdList(t *testing.T) {
 		"\nput a 1\n" + strings.Repeat("\n", 9000) + "get a": "line 9003: unexpected text",
 		"mod(\"a\") > \"0\"\n":                               "add 3 empty lines",
 		"\nput a 1":                                          "add a line break and 2 empty lines",
-		"\nput a 1\n\n":                                      "add 1 empty line at",
+		"\nput a 1\n\nput a 2":                               "add a line break and 1 empty line at",
 		"\ndel a --dry-run\n\n\n":                            "invalid txn request",
 	} {
 		path := filepath.Join(t.TempDir(), "txn")

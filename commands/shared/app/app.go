@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
+	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -57,6 +59,8 @@ type App struct {
 	conn *etcd.Config    // the last connection settings, for explaining errors
 	kine *etcd.KineWatch // nil under upstream's names
 	ran  bool            // the command's own code has started
+
+	patience *etcd.Patience // see WaitLikeUpstream
 
 	changesCluster bool // see Changes
 	isDryRun       bool
@@ -144,17 +148,11 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 	if err := a.RefuseFormat(PathOf(cmd)); err != nil && printsNoResult(cmd) {
 		return err
 	}
-	format, err := output.Parse(a.Global.WriteOut, formats(cmd))
-	if err != nil {
-		if variable := a.Global.Variable("write-out"); variable != "" {
-			return cli.Usage(hint.With(err, "the variable %s sets this format: unset it, or add -o simple", variable))
-		}
-		return cli.Usage(adviseFormat(err, cmd, a.Global.WriteOut))
+	format, err := a.formatOf(cmd)
+	if err == nil {
+		err = a.setFormat(cmd, format)
 	}
-	if err := a.setFormat(cmd, format); err != nil {
-		return cli.Usage(err)
-	}
-	return nil
+	return cli.Usage(err)
 }
 
 // Fill reads the settings of a command whose flags are parsed. A repository among its arguments selects its cluster.
@@ -359,7 +357,7 @@ func (a *App) Settings() (etcd.Config, error) {
 	if err != nil {
 		return c, err
 	}
-	c.Log, c.Writes, c.Kine = a.Logger(), &etcd.Writes{}, a.kine
+	c.Log, c.Writes, c.Kine, c.Patience = a.Logger(), &etcd.Writes{}, a.kine, a.patience
 	a.conn = &c
 	return c, nil
 }
@@ -453,9 +451,25 @@ func (a *App) SaveMemory() {
 // Timeout returns a context for one request, which ends after --command-timeout. On a
 // terminal, a long wait for the answer is explained.
 func (a *App) Timeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, a.Global.CommandTimeout)
-	answered := a.Waiting(longWait, "the cluster to answer, for up to %s", output.Duration(a.Global.CommandTimeout))
+	return a.timeoutAfter(ctx, a.Global.CommandTimeout)
+}
+
+func (a *App) timeoutAfter(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	answered := a.Waiting(longWait, "the cluster to answer, for up to %s", output.Duration(limit))
 	return ctx, func() { answered(); cancel() }
+}
+
+// WaitLikeUpstream gives the first connection of cmd, and the default of its --stall-timeout, at least the time of the
+// timeouts that the user has set. It is for the commands that upstream has. Call it before Connection.
+func (a *App) WaitLikeUpstream(cmd *cobra.Command) {
+	given := a.Global.GivenTimeout(a.Env)
+	a.patience = etcd.NewPatience(given)
+	if flag := cmd.Flags().Lookup("stall-timeout"); flag != nil && a.Global.Origin(flag.Name).Source == settings.FromDefault {
+		if stall, err := duration.Parse(flag.Value.String()); err == nil && stall < given {
+			Must(flag.Value.Set(given.String()))
+		}
+	}
 }
 
 // Endless marks the running command as one that the user ends with Ctrl-C, which is

@@ -68,6 +68,24 @@ func declaredFormats(cmd *cobra.Command) []output.Format {
 	return all
 }
 
+// formatOf returns the format that the settings select for cmd. A variable or the configuration file sets one for all
+// commands, so a command that lacks it ignores it.
+func (a *App) formatOf(cmd *cobra.Command) (output.Format, error) {
+	name := a.Global.WriteOut
+	format, err := output.Parse(name, formats(cmd))
+	if err == nil {
+		return format, nil
+	}
+	known := append(output.Standard(), output.Fields, output.Protobuf, output.Name, output.JSONPath, output.GoTemplate)
+	if _, unknown := output.Parse(name, known); unknown == nil && !a.Global.Typed("write-out") {
+		return output.Simple, nil
+	}
+	if variable := a.Global.Variable("write-out"); variable != "" {
+		return "", hint.With(err, "the variable %s sets this format: unset it, or add -o simple", variable)
+	}
+	return "", adviseFormat(err, cmd, name)
+}
+
 // RefuseFormat returns a usage error if the user typed a format for a command that prints no result. json is
 // accepted, because it applies to errors. A format from a variable or the configuration file is meant for other commands.
 func (a *App) RefuseFormat(command string) error {

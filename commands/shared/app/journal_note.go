@@ -3,9 +3,11 @@ package app
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -35,7 +37,9 @@ func (a *App) note(cmd *cobra.Command, args []string) func(error) {
 		User: a.operator(), PID: os.Getpid(),
 	}
 	if err := journal.Append(dir, entry); err != nil {
-		a.Warn("%v", err)
+		if !errors.Is(err, syscall.EROFS) { // a hardened container is meant to keep nothing
+			a.Warn("%v", err)
+		}
 		return func(error) {}
 	}
 	if who := owner.WritableByOthers(filepath.Join(dir, journal.File)); who != "" {

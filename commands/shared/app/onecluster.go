@@ -76,7 +76,7 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	if selectsWhatChanges {
 		ctx = etcd.WithLateWait(ctx, lateWaitOfChanges)
 	}
-	bounded, cancel := a.Timeout(ctx)
+	bounded, cancel := a.timeoutAfter(ctx, max(a.Global.CommandTimeout, c.Patience.Limit()))
 	defer cancel()
 	answers, err := etcd.Clusters(bounded, c)
 	found := answers.Found

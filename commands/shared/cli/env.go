@@ -54,6 +54,8 @@ type Env struct {
 	LowerPriority func()
 	// CompletionTimeout replaces the short time for which a shell's prompt waits. Only tests set it, for a busy machine.
 	CompletionTimeout time.Duration
+	// HasTestTimeouts means that the timeouts in the variables stand for the defaults. Only tests set it, for a busy machine.
+	HasTestTimeouts bool
 
 	ending    context.Context // of EndOn
 	isProcess bool            // it comes from System

@@ -57,8 +57,10 @@ func fill(t *testing.T, args, environ []string) (settings.Flags, error) {
 	if err := fs.Parse(args); err != nil {
 		t.Fatal(err)
 	}
-	err := f.Fill(fs, &cli.Env{Environ: environ})
-	return f, err
+	if err := f.Fill(fs, &cli.Env{Environ: environ}); err != nil {
+		return f, err
+	}
+	return f, f.Unusable() // as a command that connects
 }
 
 // fillCase changes the defaults as the arguments, the environment and the file say.

@@ -17,8 +17,8 @@ import (
 // password from a file or a prompt. It is for the native dialect; call Fill first.
 func (f *Flags) Connection(env *cli.Env) (etcd.Config, error) {
 	c := f.Conn
-	if f.unusable != nil {
-		return c, cli.Usage(f.unusable)
+	if err := f.Unusable(); err != nil {
+		return c, err
 	}
 	if err := f.discover(env, &c); err != nil {
 		return c, err

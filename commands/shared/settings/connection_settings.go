@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -121,6 +122,16 @@ func (c *ConnectionSettings) setting(name string) FileSetting {
 	default:
 		return FileSetting{Values: []string{*field.(*string)}}
 	}
+}
+
+// GivenTimeout returns the longer one of --command-timeout and --dial-timeout, of those that the user has set, or 0.
+func (c *ConnectionSettings) GivenTimeout(env *cli.Env) (longest time.Duration) {
+	for name, timeout := range map[string]time.Duration{"command-timeout": c.CommandTimeout, "dial-timeout": c.Conn.DialTimeout} {
+		if source := c.origins[name].Source; source != FromDefault && (source != FromVariable || !env.HasTestTimeouts) {
+			longest = max(longest, timeout)
+		}
+	}
+	return longest
 }
 
 // SelectedContext returns the name of the context that a flag, a variable or the file selects, or "" if there is none or it is left out.

@@ -40,6 +40,9 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	}
 	own, err := f.repositoryInFile()
 	location := strings.TrimSpace(env.Getenv(repositoryVariable)) // a file with variables may have the line ends of Windows
+	if f.isUnclear && len(f.File.Contexts) > 0 && (location != "" || !errors.Is(err, ErrNoRepository)) {
+		return DefaultRepository{}, f.Unusable()
+	}
 	typed := f.Typed("context")
 	if location == "" || (typed && own.OfContext) { // a typed context overrides the variables for a cluster
 		return own, err

@@ -101,7 +101,7 @@ func Load(path string, env *cli.Env) (*File, error) {
 			warnings = append(warnings, fmt.Sprintf("%v; the file is ignored", err))
 			continue
 		case err != nil:
-			return nil, err
+			return nil, hint.Append(err, "to run a command without this file, add --config "+NoFile)
 		}
 		file.Warnings, file.defaults = append(warnings, file.Warnings...), defaultPaths(env)
 		return file, nil

@@ -61,7 +61,7 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	f.inputs, f.byDefault = in, DefaultRepository{}
 	f.inputs.Target = f.findTarget(in, env)
 	f.inputs.Variables = f.variablesForTarget()
-	merged, err := f.mergeForTarget()
+	merged, err := f.merge()
 	if err != nil {
 		return err
 	}
@@ -70,6 +70,31 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	f.ConnectionSettings = merged
 	return f.fillNamespace(fs)
 }
+
+// merge is MergeConnection, but a cluster that cannot be used is an error only for a command that connects to it. A restore
+// must work after a reboot has removed a password file, and a monitoring host has the configuration file without the passwords.
+func (f *Flags) merge() (ConnectionSettings, error) {
+	in := f.inputs
+	merged, err := MergeConnection(in)
+	f.unusable, f.isUnclear = err, false
+	if err == nil || in.IgnoreContext {
+		return merged, err
+	}
+	in.ReadSecret = readNoSecret
+	if merged, err := MergeConnection(in); err == nil {
+		return merged, nil
+	}
+	if in.Typed.has("context", "endpoints", "discovery-srv") {
+		return merged, err
+	}
+	f.isUnclear, in.IgnoreContext, in.Variables = true, true, in.Variables.without(clusterSettings()...)
+	return MergeConnection(in)
+}
+
+func readNoSecret(*File, string, string) (string, error) { return "", nil }
+
+// Unusable returns the usage error with which a connection would fail because of its settings, or nil. Call Fill first.
+func (f *Flags) Unusable() error { return cli.Usage(f.unusable) }
 
 // readFlags returns the typed flags and the variables for the connection. It sets all other flags from their variables.
 func (f *Flags) readFlags(fs *pflag.FlagSet, env *cli.Env) (in Inputs, err error) {
@@ -244,6 +269,9 @@ func VariableValue(flag string, env *cli.Env) Value {
 	variable, value := variableOf(flag, env)
 	if variable == "" {
 		return Value{}
+	}
+	if flag == "endpoints" { // a script that joins lines leaves a comma at the end
+		value = cmp.Or(strings.TrimRight(value, ", "), value)
 	}
 	return Value{FileSetting{Values: []string{value}}, Origin{FromVariable, variable}}
 }

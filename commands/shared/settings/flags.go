@@ -56,7 +56,8 @@ type Flags struct {
 
 	inputs      Inputs            // after Fill
 	byDefault   DefaultRepository // after Fill, if the search for the Target has needed it
-	unusable    error             // why the command cannot connect, see mergeForTarget
+	unusable    error             // why the command cannot connect, see merge
+	isUnclear   bool              // because of that error, the settings select no cluster
 	jobArgs     []string          // the ConnectionArgs of ForJob
 	flagOrigins map[string]Origin // of the typed flags, and of those that are not among the ConnectionSettings
 }

@@ -151,6 +151,9 @@ func settingsOf(layers ...Layer) (ConnectionSettings, error) {
 	for i, endpoint := range c.Conn.Endpoints {
 		c.Conn.Endpoints[i] = strings.TrimSpace(endpoint)
 	}
+	if last := len(c.Conn.Endpoints) - 1; last > 0 && c.Conn.Endpoints[last] == "" { // after a comma at the end
+		c.Conn.Endpoints = c.Conn.Endpoints[:last]
+	}
 	return c, nil
 }
 

@@ -23,7 +23,7 @@ func (f *Flags) findTarget(in Inputs, env *cli.Env) Target {
 		return Target{}
 	}
 	return f.FindTarget(func() string {
-		in.ReadSecret = func(*File, string, string) (string, error) { return "", nil }
+		in.ReadSecret = readNoSecret
 		usual := *f
 		merged, err := MergeConnection(in)
 		if err != nil { // Fill reports it
@@ -57,19 +57,6 @@ func (f *Flags) variablesForTarget() Layer {
 	variables = variables.without(clusterSettings()...)
 	variables["context"] = Value{FileSetting{Values: []string{context}}, endpoints.Origin}
 	return variables
-}
-
-// mergeForTarget is MergeConnection. If a command has a Target, and no cluster is typed, an unusable context is an error only
-// when the command connects: a monitoring host has the configuration file, but not the passwords.
-func (f *Flags) mergeForTarget() (ConnectionSettings, error) {
-	in := f.inputs
-	merged, err := MergeConnection(in)
-	f.unusable = nil
-	if err == nil || in.Target.Name == "" || in.Typed.has("context", "endpoints", "discovery-srv") {
-		return merged, err
-	}
-	f.unusable, in.IgnoreContext, in.Variables = err, true, in.Variables.without(clusterSettings()...)
-	return MergeConnection(in)
 }
 
 // useClusterOfTarget selects the cluster of the repository as --context would, unless that flag or other endpoints are given.

@@ -22,7 +22,7 @@ func NewEnv(t *testing.T, args []string, out, errs io.Writer) *cli.Env {
 	t.Helper()
 	env := &cli.Env{In: strings.NewReader(""), Out: out, Err: errs, Now: time.Now, Environ: Environ(t, args)}
 	env.Machine = machine.Root(env.Getenv(machine.Variable))
-	env.CompletionTimeout = completionTimeout(env)
+	applyPatience(env)
 	return env
 }
 
@@ -36,7 +36,7 @@ func Environ(t *testing.T, args []string) []string {
 // Patient returns the variables that give a command line Patience, apart from the time limits that it sets itself.
 // etcdctl refuses a variable beside its flag.
 func Patient(args ...string) []string {
-	env := []string{CompletionVariable + "=" + Patience}
+	env := []string{PatienceVariable + "=" + Patience}
 	hasFlag := func(name string) bool {
 		return slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, name) })
 	}

@@ -30,7 +30,7 @@ func Main(m *testing.M) {
 		}
 		env := cli.System()
 		env.GRPCLog = grpclog.SetLoggerV2 // as main does
-		env.CompletionTimeout = completionTimeout(env)
+		applyPatience(env)
 		start := time.Now()
 		code := commands.Main(context.Background(), settings.TakeArgs(), env)
 		if time.Since(start) > time.Second { // the search would double the time of the thousands of short commands
@@ -54,12 +54,13 @@ type withoutLeaks struct{ *testing.M }
 
 func (m withoutLeaks) Run() int { return leaks.Check(m.M.Run()) }
 
-// CompletionVariable gives the completion of a program under test another time limit.
-const CompletionVariable = "TEST_COMPLETION_TIMEOUT"
+// PatienceVariable gives the completion of a program under test another time limit. It also tells the program that the
+// timeouts in the variables are only for a busy machine, so that it does not wait that long for a port that refuses connections.
+const PatienceVariable = "TEST_PATIENCE"
 
-func completionTimeout(env *cli.Env) time.Duration {
-	timeout, _ := time.ParseDuration(env.Getenv(CompletionVariable)) // without it, the default applies
-	return timeout
+func applyPatience(env *cli.Env) {
+	env.CompletionTimeout, _ = time.ParseDuration(env.Getenv(PatienceVariable)) // without it, the default applies
+	env.HasTestTimeouts = env.CompletionTimeout > 0
 }
 
 // Bounded ends a process that a test would wait for for ever.
