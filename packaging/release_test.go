@@ -34,13 +34,12 @@ func TestAReleaseNeedsAnAddressThatReceivesMail(t *testing.T) {
 	}
 }
 
-// The owner of an action can move its tags, and the workflows can sign releases. A workflow of this repository
-// always comes from the commit that calls it.
+// The owner of an action can move its tags, and the workflows can sign releases.
 func TestActionsArePinnedToCommits(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../.github/workflows/*")
 	fail(t, err)
-	uses, pinned := regexp.MustCompile(`uses: .*`), regexp.MustCompile(`@[0-9a-f]{40} # v[0-9.]+$|^uses: \./\.github/workflows/\w+\.yaml$`)
+	uses, pinned := regexp.MustCompile(`uses: .*`), regexp.MustCompile(`@[0-9a-f]{40} # v[0-9.]+$`)
 	for _, file := range files {
 		for _, line := range uses.FindAllString(read(t, file), -1) {
 			if !pinned.MatchString(line) {

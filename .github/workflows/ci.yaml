@@ -4,7 +4,6 @@ on:
   push:
     branches: [main]
   pull_request:
-  workflow_call: # by the workflow of a release
 
 permissions:
   contents: read

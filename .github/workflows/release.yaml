@@ -12,8 +12,40 @@ env:
   GORELEASER_CURRENT_TAG: ${{ github.ref_name }} # otherwise v1.2.3-rc.1 wins if it is the same commit as v1.2.3
 
 jobs:
-  ci: # all stages of .ci/run full
-    uses: ./.github/workflows/ci.yaml
+  stages: # with the job nodes, all of .ci/run full; CI does not run for tags
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+        stage: [check, test, compat, long, race, cross, vuln]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0 # the version comes from the tags
+          persist-credentials: false
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: .ci/run ${{ matrix.stage }}
+
+  as-root: # the tests that need namespaces or mounts
+    strategy:
+      matrix:
+        target: [test-all, test-long, compat]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: sudo cp -r . /root/etcdkit
+      - run: sudo -H env PATH="$PATH" make -C /root/etcdkit ${{ matrix.target }} PRIVILEGED=1
 
   nodes:
     # GitHub's runners skip this stage, because they lack root on Debian 12, cgroup v1 and micromamba. Here that is a failure.
@@ -54,7 +86,7 @@ jobs:
       - run: sudo -H env PATH="$PATH" make -C /root/etcdkit release-check
 
   release:
-    needs: [ci, nodes, check]
+    needs: [stages, as-root, nodes, check]
     environment: release # keeps the secrets from the workflows of branches
     runs-on: ubuntu-24.04
     timeout-minutes: 120
