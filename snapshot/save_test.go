@@ -163,22 +163,11 @@ func TestAFileContainsOnlyTheSnapshot(t *testing.T) {
 	}
 }
 
-// untilVersionsAreSet waits until a new cluster has written its cluster version and storage
-// version, which happens shortly after the start.
-func untilVersionsAreSet(t *testing.T, c *embedded.Cluster) {
-	t.Helper()
-	client := etcdtest.Client(t, c.Endpoints()...)
-	etcdtest.Until(t, "the versions are set", func(ctx context.Context) bool {
-		status, err := client.Status(ctx, c.Endpoints()[0])
-		return err == nil && status.StorageVersion == "3.7.0" // 3.5.0 comes before
-	})
-}
-
 // etcd-io/etcd#13070: the manifest contains the details that a restore needs.
 func TestTheManifestHasVersionClusterMemberAndRevision(t *testing.T) {
 	t.Parallel()
 	c := cluster(t, 1, 5)
-	untilVersionsAreSet(t, c)
+	etcdtest.AwaitStorageVersion(t, etcdtest.Client(t, c.Endpoints()...), "3.7.0")
 	repo := store.NewFolder(t.TempDir())
 	saved, err := snapshot.Save(t.Context(), source(c.Endpoints()...), repo, snapshot.SaveOptions{Host: "node-1", ToolVersion: "test"})
 	if err != nil {

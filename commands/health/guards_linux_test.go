@@ -75,8 +75,8 @@ func TestLongDefragAllSeesTheFreedSpaceOfOlderServers(t *testing.T) {
 // defragAfterCompaction writes nothing after the compaction, so etcd keeps reporting the old size in use.
 func defragAfterCompaction(t *testing.T, server reference.Program) {
 	p := patientOf(t, etcdtest.ServerOptions{Program: server, Flags: []string{"--log-level=info"}})
-	if server == reference.Etcd37 { // etcd writes this by itself, four seconds after its start
-		etcdtest.Until(t, "the storage version", func(context.Context) bool { return p.status(0).StorageVersion == "3.7.0" })
+	if server == reference.Etcd37 {
+		etcdtest.AwaitStorageVersion(t, p.client, "3.7.0")
 	}
 	for range 20 {
 		if _, err := p.client.Put(t.Context(), "big", strings.Repeat("x", 1<<20)); err != nil {

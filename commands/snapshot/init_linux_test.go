@@ -1,7 +1,6 @@
 package snapshot_test
 
 import (
-	"context"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -108,9 +107,7 @@ func startNewerEtcd(t *testing.T) string {
 	}
 	t.Cleanup(etcd.Close)
 	<-etcd.Server.ReadyNotify()
-	etcdtest.Until(t, "the storage version", func(context.Context) bool {
-		return etcd.Server.StorageVersion() != nil && etcd.Server.StorageVersion().Minor > 6
-	})
+	etcdtest.AwaitStorageVersion(t, etcdtest.Client(t, client[0].String()), "3.7.0")
 	later := semver.New(version.Version)
 	later.BumpMinor()
 	tx := etcd.Server.Backend().BatchTx()

@@ -1,7 +1,6 @@
 package snapshot_test
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"regexp"
@@ -34,11 +33,7 @@ func newTwoClusters(t *testing.T) *twoClusters {
 	ca := certs.NewCA(t)
 	lab := etcdtest.StartServers(t, etcdtest.ServerOptions{CA: ca}).Endpoints()[0]
 	client := etcdtest.ClientTLS(t, ca, nil, lab)
-	// For its first seconds, etcd may report 3.5.0, which health rightly takes for an unfinished upgrade.
-	etcdtest.Until(t, "the storage version", func(ctx context.Context) bool {
-		status, err := client.Status(ctx, lab)
-		return err == nil && status.StorageVersion == "3.7.0"
-	})
+	etcdtest.AwaitStorageVersion(t, client, "3.7.0") // health takes an older one for an unfinished upgrade
 	etcdtest.EnableAuth(t, client, "sesame")
 	h := &twoClusters{t: t, run: cronNode(t), prod: faultproxy.NewTCP(t, startPlain(t)), lab: faultproxy.NewTCP(t, lab)}
 	h.prodURL, h.labURL = "http://"+h.prod.Addr(), "https://"+strings.Replace(h.lab.Addr(), "127.0.0.1", "localhost", 1)

@@ -28,15 +28,7 @@ func upgradedTo36(t *testing.T) (m *etcdtest.Server, id uint64) {
 	t.Helper()
 	m = etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35, Flags: []string{"--log-level=info"}}).Members[0]
 	restartAs(m, reference.Etcd36)
-	etcdtest.Until(t, "the storage version 3.6", func(ctx context.Context) bool {
-		status, err := etcdtest.Client(t, m.Endpoint).Status(ctx, m.Endpoint)
-		if err != nil {
-			return false
-		}
-		id = status.Header.GetMemberId()
-		return status.StorageVersion == "3.6.0"
-	})
-	return m, id
+	return m, etcdtest.AwaitStorageVersion(t, etcdtest.Client(t, m.Endpoint), "3.6.0").Header.GetMemberId()
 }
 
 func TestLongTheNewestReleaseSkipsTheRequestsOf35(t *testing.T) {

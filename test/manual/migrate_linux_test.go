@@ -1,7 +1,6 @@
 package manual_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 
@@ -20,9 +19,7 @@ func TestLongMigrateReadsTheRequestsOf35(t *testing.T) {
 	m.Start()
 	s := &clitest.Session{T: t, Endpoint: m.Endpoint}
 	s.Run("put", "apples", "red")
-	etcdtest.Until(t, "the storage version 3.6", func(context.Context) bool {
-		return strings.Contains(s.Run("endpoint", "status", "-o", "wide").Out, " 3.6.0 ")
-	})
+	etcdtest.AwaitStorageVersion(t, etcdtest.Client(t, m.Endpoint), "3.6.0")
 	m.Stop()
 	if code, out, errs := clitest.Kit(t, "migrate", "--data-dir", m.DataDir, "--target-version", "3.7", "--force"); code != 0 || !strings.Contains(out, "from 3.6 to 3.7") {
 		t.Fatalf("exit code %d:\n%s%s", code, out, errs)

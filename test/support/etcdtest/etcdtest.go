@@ -181,3 +181,15 @@ func Until(t testing.TB, what string, holds func(context.Context) bool) {
 		}
 	}
 }
+
+// AwaitStorageVersion waits until the member at the client's first endpoint reports a storage version, such as 3.7.0,
+// and returns that status. etcd writes the version by itself, some seconds after its start, and may report 3.5.0 before.
+func AwaitStorageVersion(t testing.TB, c *clientv3.Client, version string) (status *clientv3.StatusResponse) {
+	t.Helper()
+	Until(t, "the storage version "+version, func(ctx context.Context) bool {
+		var err error
+		status, err = c.Status(ctx, c.Endpoints()[0])
+		return err == nil && status.StorageVersion == version
+	})
+	return status
+}
