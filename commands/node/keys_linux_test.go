@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 const (
@@ -70,7 +71,6 @@ func TestNoAPIServerStartsWithAKeyThatAnotherOneLacks(t *testing.T) {
 	all[2].write(loadedKeys, "a configuration that the other nodes do not know")
 	m.refuses(start, "server of cp1 "+lacks, "ssh 10.0.0.1 ")
 	all[2].powerOff()
-	m.await(start+dryRun+" --command-timeout 3s", lacks) // the cluster has no quorum
 	all[0].want(0, "node stop --yes")
 	all[0].write(apiManifest, all[0].read("/etc/kubernetes/stopped-manifests/kube-apiserver.yaml"))
 	m.awaitFinding(lacks) // no member answers to this node, as after a rebuild of another one
@@ -78,6 +78,21 @@ func TestNoAPIServerStartsWithAKeyThatAnotherOneLacks(t *testing.T) {
 	if repair := strings.Index(out, "ssh 10.0.0.1 "); repair < 0 || repair > strings.Index(out, "etcdkit node start") {
 		t.Errorf("the repair of the keys does not come before the start:\n%s", out)
 	}
+}
+
+// A member without quorum stays silent, so the plan waits for a real timeout.
+func TestLongAStartWithoutQuorumOnlyWarnsOfAMissingKey(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	all[0].encryptWith(withKeys("A"))
+	m := all[1]
+	m.encryptWith(withKeys("B", "A"))
+	m.want(0, stop)
+	all[2].powerOff()
+	m.want(0, start+" --dry-run", "lacks the key key-B")
 }
 
 func TestARestoreOfClearTextEndsWithTheEncryption(t *testing.T) {

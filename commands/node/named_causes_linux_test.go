@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func TestHealthNamesCertificatesFromTheFutureOrFromAnotherNode(t *testing.T) {
@@ -32,18 +34,33 @@ func TestHealthNamesCertificatesFromTheFutureOrFromAnotherNode(t *testing.T) {
 	m.awaitWarning("", "peer.crt is not valid for "+m.address, "subjectAltName=IP:10.0.0.9,IP:"+m.address, "!give the member its own")
 }
 
-func TestDamagedNodesWithoutQuorumAreSentToTheIntactOne(t *testing.T) {
-	if !isolated(t) {
-		return
-	}
+// twoDamagedNodes returns a cluster whose first two nodes are stopped, and have a damaged database.
+func twoDamagedNodes(t *testing.T) []*machine {
 	all := newCluster(t, 3, false)
 	const db = "/var/lib/etcd/member/snap/db"
 	for _, m := range all[:2] {
 		m.want(0, stop)
 		m.write(db, strings.Repeat("\x00", 8192)+m.read(db)[8192:])
 	}
+	return all
+}
+
+// A member without quorum stays silent, so health waits for a real timeout.
+func TestLongDamagedNodesWithoutQuorumAreSentToTheIntactOne(t *testing.T) {
+	need.SecondTier(t)
+	if !isolated(t) {
+		return
+	}
+	all := twoDamagedNodes(t)
 	all[0].awaitReport("", func(report string) bool { return strings.Contains(report, "on cp3, make a new cluster from its data") })
-	all[0].awaitExit(3, lenientHealth+" --command-timeout 5s", "its data directory is damaged", "etcdkit node restore /var/lib/etcd", "!node rejoin", "!snapshot rescue")
+	all[0].want(3, lenientHealth, "its data directory is damaged", "etcdkit node restore /var/lib/etcd", "!node rejoin", "!snapshot rescue")
+}
+
+func TestDamagedNodesWithoutQuorumJoinTheIntactOne(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	all := twoDamagedNodes(t)
 	all[2].want(0, "node restore /var/lib/etcd --yes")
 	all[0].want(0, rejoin+" --endpoints https://"+all[2].address+":2379")
 	wantVoters(t, "first", all[0], all[2])

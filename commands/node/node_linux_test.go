@@ -76,11 +76,6 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 		t.Fatalf("a stop and a reboot: %s", got)
 	}
 	guide.Read(t, docs+"restore.md").Shows("Done: stop", cp3.want(0, stop, "no quorum"))
-	cp2.events()
-	cp2.awaitExit(5, rejoin+" --command-timeout 3s", "no quorum", "![1/")
-	if got := cp2.events(); got != "" {
-		t.Fatalf("a rejoin without quorum: %s", got)
-	}
 
 	cp3.write(manifests+"kube-apiserver.yaml", pod("kube-apiserver", "bind-address="+cp3.address))
 	cp3.reboot()
@@ -101,7 +96,33 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 	wantVoters(t, "first", all...)
 }
 
-func TestLostQuorum(t *testing.T) {
+// A member without quorum stays silent, so the refusal waits for a real timeout.
+func TestLongARejoinWithoutQuorumIsRefused(t *testing.T) {
+	t.Parallel()
+	need.SecondTier(t)
+	for _, server := range []reference.Program{reference.Etcd35, reference.Etcd37} {
+		t.Run(server.Version(), func(t *testing.T) {
+			if !isolatedWith(t, server) {
+				return
+			}
+			all := newCluster(t, 3, false)
+			all[1].want(0, stop)
+			all[2].want(0, stop)
+			all[1].refuses(rejoin, "no quorum")
+		})
+	}
+}
+
+func TestLostQuorum(t *testing.T) { loseQuorum(t, false) }
+
+func TestLongHealthLeadsOutOfALostQuorum(t *testing.T) {
+	need.SecondTier(t)
+	loseQuorum(t, true)
+}
+
+// loseQuorum restores the last node, and lets the others return. With waits, it also runs health on the members
+// without quorum, which takes a real timeout.
+func loseQuorum(t *testing.T, waits bool) {
 	if !isolated(t) {
 		return
 	}
@@ -112,7 +133,9 @@ func TestLostQuorum(t *testing.T) {
 		m.link("del")
 	}
 	const own = "node restore /var/lib/etcd --yes"
-	cp1.awaitExit(3, "health --sample 1ms --command-timeout 5s", "start or reconnect cp2, cp3", "etcdkit node restore /var/lib/etcd --lost cp2,cp3")
+	if waits {
+		cp1.want(3, "health --sample 1ms", "start or reconnect cp2, cp3", "etcdkit node restore /var/lib/etcd --lost cp2,cp3")
+	}
 	cp1.refuses(own, "--lost cp2,cp3")
 	cp1.refuses(own+" --lost cp2 --dry-run", "--lost cp3", "db rank", "only after the stop")
 	cp1.want(0, own+" --lost cp2,cp3", "if cp2 or cp3 comes back, start only one", "Add a node")
@@ -129,7 +152,9 @@ func TestLostQuorum(t *testing.T) {
 			"on cp2, cp3, set the old data aside, and join cp1: etcdkit node rejoin", "!--force")
 	}
 	cp3.want(0, stop)
-	cp2.awaitExit(3, lenientHealth+" --command-timeout 5s", "a restore has replaced this cluster", "!node restore")
+	if waits {
+		cp2.want(3, lenientHealth, "a restore has replaced this cluster", "!node restore")
+	}
 	cp2.want(0, rejoin)
 	wantVoters(t, "first", cp1, cp2)
 	cp2.refuses(rejoin, "no quorum without this node", "member remove")

@@ -541,16 +541,9 @@ func (m *machine) refuses(line string, texts ...string) {
 
 func (m *machine) await(line string, texts ...string) {
 	m.t.Helper()
-	m.awaitExit(0, line, texts...)
-}
-
-// awaitExit repeats a command until its result is that of want. A command that changes nothing can so have a short
-// timeout for a silent member: if a busy machine makes another request run into it, the next run counts.
-func (m *machine) awaitExit(code int, line string, texts ...string) {
-	m.t.Helper()
 	etcdtest.Until(m.t, line, func(context.Context) bool {
-		got, _, out := m.run(line)
-		return got == code && hasAll(out, texts)
+		code, _, out := m.run(line)
+		return code == 0 && hasAll(out, texts)
 	})
 }
 
