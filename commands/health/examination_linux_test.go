@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
+	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/reference"
 )
 
@@ -169,23 +170,18 @@ func TestAClosedPeerPortCountsOnlyOnANode(t *testing.T) {
 	})
 }
 
-func TestLargeAnswersThatGetLost(t *testing.T) {
+// The finding is a real timeout of the large request, between small ones that succeed.
+func TestLongLargeAnswersThatGetLost(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	member := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0]
 	path := faultproxy.NewTCP(t, strings.TrimPrefix(member.Endpoint, "http://"))
 	path.Set(faultproxy.Faults{ToClient: faultproxy.Flow{StallAfter: 4000}})
-	const line = "health --sample 1ms --reads 1 --max-latency 1m --command-timeout 3s --endpoints "
-	// The finding is a timeout. On a busy machine, the small requests can run into it too, and the next check counts.
-	await := func(endpoint string, texts ...string) (out string) {
-		etcdtest.Until(t, strings.Join(texts, ", "), func(context.Context) bool {
-			_, out, _ = clitest.Kit(t, strings.Fields(line+endpoint)...)
-			t.Log(out)
-			return hasAll(out, texts)
-		})
-		return out
+	const line = "health --sample 1ms --reads 1 --max-latency 1m --command-timeout 5s --endpoints "
+	if _, out, _ := clitest.Kit(t, strings.Fields(line+path.Addr())...); !hasAll(out, []string{"DEGRADED", "MTU"}) {
+		t.Errorf("no warning of the MTU:\n%s", out)
 	}
-	await(path.Addr(), "DEGRADED", "MTU")
-	if out := await(member.Endpoint+" --metrics-urls http://"+path.Addr(), "1 of 1", "not checked"); strings.Contains(out, "MTU") {
+	if _, out, _ := clitest.Kit(t, strings.Fields(line+member.Endpoint+" --metrics-urls http://"+path.Addr())...); !hasAll(out, []string{"1 of 1", "not checked", "!MTU"}) {
 		t.Errorf("a separate port of the metrics counts:\n%s", out)
 	}
 }

@@ -53,25 +53,40 @@ func TestHealthWatchHasAPageOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
-	t.Parallel()
+// withHungMember returns the endpoints of a member that works and of one that hangs, once the cluster has a leader.
+func withHungMember(t *testing.T) (working, hung string) {
+	t.Helper()
 	// The hung member is to be the only fault. On a busy machine, the others would also count slow requests.
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true, Flags: []string{"--warning-apply-duration=1h"}})
-	const line = "health --sample 1ms --max-latency 1m --command-timeout 3s"
 	servers.Members[2].Pause()
-	watch := pty.Start(t, 200, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line+" --watch 100ms"))
-	clitest.Shows(t, watch, servers.Members[2].Endpoint+" does not respond") // a check that waits for the timeout has other words
+	for _, endpoint := range servers.Endpoints()[:2] {
+		client := etcdtest.Client(t, endpoint)
+		etcdtest.Until(t, "a read with quorum", func(ctx context.Context) bool {
+			_, err := client.Get(ctx, "a")
+			return err == nil
+		})
+	}
+	return servers.Endpoints()[0], servers.Endpoints()[2]
+}
+
+func TestHealthWatchDoesNotWaitForAHungMember(t *testing.T) {
+	t.Parallel()
+	working, hung := withHungMember(t)
+	watch := pty.Start(t, 200, clitest.Program(t, "etcdkit", working, "health --sample 1ms --max-latency 1m --command-timeout 1m --watch 100ms"))
+	clitest.Shows(t, watch, hung+" does not respond") // a check that waits for the timeout has other words
 	clitest.Shows(t, watch, etcd.HungNext)
 	clitest.Shows(t, watch, "DEGRADED")
 	watch.Type("q")
+}
+
+// A single check waits for the hung member until a real timeout.
+func TestLongHealthOfAHungMemberFitsTheScreen(t *testing.T) {
+	t.Parallel()
+	need.SecondTier(t)
+	working, _ := withHungMember(t)
 	const room = 24 - 2 - 3 // without two prompts, and the news of an election
-	var once string
-	etcdtest.Until(t, "a check in which only the hung member is late", func(context.Context) bool {
-		once = pty.Start(t, 80, clitest.Program(t, "etcdkit", servers.Endpoints()[0], line)).End()
-		t.Log(once)
-		return hasAll(once, []string{"DEGRADED", "2 of 3 voters alive", "!read failed"})
-	})
-	if strings.Count(once, "\n") > room || !strings.Contains(once, "next: "+etcd.HungNext) {
+	once := pty.Start(t, 80, clitest.Program(t, "etcdkit", working, "health --sample 1ms --max-latency 1m --command-timeout 10s")).End()
+	if strings.Count(once, "\n") > room || !hasAll(once, []string{"DEGRADED", "2 of 3 voters alive", "next: " + etcd.HungNext}) {
 		t.Errorf("want at most %d lines, with the advice of the live views:\n%s", room, once)
 	}
 }

@@ -21,7 +21,7 @@ func TestHealthWatchPrintsEachChangeInAPipe(t *testing.T) {
 	s := &clitest.Session{T: t, Endpoint: servers.Endpoints()[2]}
 	ended := make(chan clitest.Outcome)
 	go func() {
-		ended <- s.RunIn(ctx, &out, "health", "--sample", "0", "--max-latency", "1m", "--command-timeout", "10s", "--watch", "100ms")
+		ended <- s.RunIn(ctx, &out, "health", "--sample", "0", "--max-latency", "1m", "--command-timeout", "1m", "--watch", "100ms")
 	}()
 	seen := func(state string) func(context.Context) bool {
 		line := regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \w+ ` + state + `.*\n`)

@@ -130,8 +130,10 @@ func TestClusterVisitsMembersBehindASharedURL(t *testing.T) {
 
 // A member that is stopped, not dead, keeps what it is asked: each member has a
 // deadline of its own.
-func TestAStoppedMemberDoesNotUseUpTheDeadlineOfTheOthers(t *testing.T) {
+// The stopped member uses up a real timeout, and the others must answer within the same one.
+func TestLongAStoppedMemberDoesNotUseUpTheDeadlineOfTheOthers(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	client := etcdtest.Client(t, servers.Endpoints()...)
 	status, err := client.Status(t.Context(), servers.Endpoints()[1])
@@ -153,20 +155,10 @@ func TestAStoppedMemberDoesNotUseUpTheDeadlineOfTheOthers(t *testing.T) {
 	stopped, target = (leader+1)%3, (leader+2)%3
 	servers.Members[stopped].Pause()
 	s := &clitest.Session{T: t, Endpoint: strings.Join([]string{servers.Endpoints()[stopped], servers.Endpoints()[leader], servers.Endpoints()[target]}, ",")}
-	// The stopped member uses up its timeout. A busy machine may need a longer one for the others.
-	patiently := func(args ...string) (got clitest.Outcome) {
-		for _, timeout := range []string{"2s", "1m"} {
-			got = s.Run(append(args, "--command-timeout", timeout)...)
-			if got.Code == 0 {
-				break
-			}
-		}
-		return got
-	}
-	if got := patiently("move-leader", servers.Members[target].Name); got.Code != 0 || !strings.HasPrefix(got.Out, "Leadership transferred from ") {
+	if got := s.Run("move-leader", servers.Members[target].Name, "--command-timeout", "10s"); got.Code != 0 || !strings.HasPrefix(got.Out, "Leadership transferred from ") {
 		t.Errorf("got %+v, want that leadership moved", got)
 	}
-	if got := patiently("get", "a", "--expect-cluster-id", fmt.Sprintf("%x", list.Header.ClusterId)); got.Code != 0 {
+	if got := s.Run("get", "a", "--command-timeout", "10s", "--expect-cluster-id", fmt.Sprintf("%x", list.Header.ClusterId)); got.Code != 0 {
 		t.Errorf("with --expect-cluster-id: %+v", got)
 	}
 }

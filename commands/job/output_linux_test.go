@@ -6,11 +6,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
+	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
 )
 
@@ -101,25 +100,19 @@ func TestOnlyAMistakeInTheFileNamesTheFile(t *testing.T) {
 	m.run(2, "etcdkit job set health --schedule 10m", "jobs.yaml: job health: invalid time-limit")
 }
 
-func TestAHangingStoreIsNotTakenForEtcd(t *testing.T) {
+// The job must reach the store before its time limit, and then wait until that expires.
+func TestLongAHangingStoreIsNotTakenForEtcd(t *testing.T) {
 	t.Parallel()
+	need.SecondTier(t)
 	m, s3 := newMachine(t, "cron", startEtcd(t)), s3test.Start(t, s3test.Options{})
 	proxy, bucket := faultproxy.NewHTTP(t, s3.URL), "s3://"+s3.Bucket(t)+"/"
 	m.write("etc/etcdkit/backup.env", m.read("etc/etcdkit/backup.env")+strings.Join(s3.Environ(), "\n"))
 	m.run(0, fmt.Sprintf("etcdkit job set far --kind backup --repository %s -- --s3-endpoint %s --s3-region %s", bucket, proxy.URL, s3test.Region))
-	m.run(0, `sed -i 's/^  far:/&\n    time-limit: 2s/' `+jobsFile)
+	m.run(0, `sed -i 's/^  far:/&\n    time-limit: 10s/' `+jobsFile)
 	var out string
-	limit := 2 * time.Second
 	for _, method := range []string{"", http.MethodPut} {
 		proxy.Add(faultproxy.Rule{Method: method, Stall: true})
-		for { // on a busy machine, the time can be up before the job has reached the store
-			out = m.run(1, "etcdkit job run far", "time limit of "+output.Duration(limit))
-			if strings.Contains(out, bucket) || limit > time.Minute {
-				break
-			}
-			limit *= 2
-			m.run(0, "sed -i 's/time-limit: .*/time-limit: "+limit.String()+"/' "+jobsFile)
-		}
+		out = m.run(1, "etcdkit job run far", "time limit of 10", bucket)
 		if strings.Count(out, "hint:") != 1 {
 			t.Errorf("want only the hint of the job:\n%s", out)
 		}
@@ -127,10 +120,10 @@ func TestAHangingStoreIsNotTakenForEtcd(t *testing.T) {
 		proxy.Clear()
 	}
 	advised := m.advised(out)
-	if advised != fmt.Sprint("etcdkit job set far --time-limit ", 2*limit) {
+	if advised != "etcdkit job set far --time-limit 20s" {
 		t.Errorf("got the advice %s", advised)
 	}
-	m.run(0, advised+" --dry-run", fmt.Sprintf("time-limit is now %s (was %s)", 2*limit, limit)) // a test run must not race with this limit
+	m.run(0, advised+" --dry-run", "time-limit is now 20s (was 10s)") // a test run must not race with this limit
 }
 
 func TestARefusedMessageNamesTheURLThatWorks(t *testing.T) {

@@ -8,12 +8,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands"
-	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/test/support/clitest"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 func TestKubeDu(t *testing.T) {
@@ -65,59 +66,86 @@ func TestAClosedPipeIsNoError(t *testing.T) {
 	}
 }
 
+func putSecret(ctx context.Context, client *clientv3.Client, version int) error {
+	_, err := client.Put(ctx, "/registry/secrets/payments/tls", fmt.Sprint("k8s\x00\n\x0c\n\x02v1\x12\x06Secret\x12\x14MARKER", version))
+	return err
+}
+
+// withSecret returns a member that stores one secret, and its client.
+func withSecret(t *testing.T) (*etcdtest.Server, *clientv3.Client) {
+	t.Helper()
+	member := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0]
+	client := etcdtest.Client(t, member.Endpoint)
+	if err := putSecret(t.Context(), client, 0); err != nil {
+		t.Fatal(err)
+	}
+	return member, client
+}
+
 // The commands that read a live cluster find out what fills it, and what is written.
 func TestKubeUsageOfALiveCluster(t *testing.T) {
 	t.Parallel()
-	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
-	client := etcdtest.Client(t, endpoint)
-	put := func(i int) error {
-		secret := fmt.Sprint("k8s\x00\n\x0c\n\x02v1\x12\x06Secret\x12\x14MARKER", i)
-		_, err := client.Put(t.Context(), "/registry/secrets/payments/tls", secret)
-		return err
-	}
-	if err := put(0); err != nil {
-		t.Fatal(err)
-	}
+	member, client := withSecret(t)
 	for _, command := range []string{"kube du", "db du"} {
-		code, out, errs := clitest.Run(t, append([]string{"etcdkit", "--endpoints", endpoint}, strings.Fields(command)...)...)
+		code, out, errs := clitest.Run(t, append([]string{"etcdkit", "--endpoints", member.Endpoint}, strings.Fields(command)...)...)
 		if code != 0 || !strings.Contains(out, "secrets ") || strings.Contains(out+errs, "MARKER") {
 			t.Errorf("%s: exit code %d;\n%s\n%s", command, code, out, errs)
 		}
 	}
-	done := make(chan struct{})
-	written := make(chan error, 1)
-	go func() { // until the command has seen enough
-		for i := 1; ; i++ {
-			select {
-			case <-done:
-				written <- nil
-				return
-			case <-time.After(time.Millisecond):
-			}
-			if err := put(i); err != nil {
-				written <- err
-				return
-			}
-		}
-	}()
-	var code int
-	var out, errs string
-	etcdtest.Until(t, "a second with a write", func(context.Context) bool {
-		code, out, errs = clitest.Run(t, "etcdkit", "--endpoints", endpoint, "kube", "writers", "--for", "1s", "-o", "json")
-		return code != 0 || strings.Contains(out, "payments/tls")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	out, ended := startWriters(ctx, t, member, client, "--for", "100ms", "--watch")
+	etcdtest.Until(t, "all writes", func(context.Context) bool { return countedWrites(t, out.String()) >= secretWrites })
+	interrupt()
+	if got := <-ended; countedWrites(t, got.Out) != secretWrites || strings.Contains(got.Out+got.Err, "MARKER") {
+		t.Errorf("got %+v, want %d writes and no value", got, secretWrites)
+	}
+}
+
+// The writes must arrive before a real period ends.
+func TestLongKubeWritersEndsAfterOnePeriod(t *testing.T) {
+	t.Parallel()
+	need.SecondTier(t)
+	member, client := withSecret(t)
+	_, ended := startWriters(t.Context(), t, member, client, "--for", "10s")
+	if got := <-ended; got.Code != 0 || countedWrites(t, got.Out) != secretWrites || strings.Contains(got.Out+got.Err, "MARKER") {
+		t.Errorf("got %+v, want %d writes and no value", got, secretWrites)
+	}
+}
+
+const secretWrites = 5
+
+// startWriters starts kube writers, and writes the secret as soon as etcd has the watch.
+func startWriters(ctx context.Context, t *testing.T, member *etcdtest.Server, client *clientv3.Client, flags ...string) (*clitest.LockedBuffer, <-chan clitest.Outcome) {
+	t.Helper()
+	s, out, ended := &clitest.Session{T: t, Endpoint: member.Endpoint}, new(clitest.LockedBuffer), make(chan clitest.Outcome, 1)
+	go func() { ended <- s.RunIn(ctx, out, append([]string{"kube", "writers", "-o", "json"}, flags...)...) }()
+	etcdtest.Until(t, "the watch", func(ctx context.Context) bool {
+		metrics, _ := member.Get(ctx, "/metrics")
+		return strings.Contains(metrics, "\netcd_debugging_mvcc_watcher_total 1\n")
 	})
-	close(done)
-	if err := <-written; err != nil {
-		t.Fatal(err)
+	for i := range secretWrites {
+		if err := putSecret(ctx, client, i+1); err != nil {
+			t.Fatal(err)
+		}
 	}
-	var got struct {
-		Total   struct{ Writes int }
-		Objects []struct{ Name string }
-	}
-	if err := json.Unmarshal([]byte(out), &got); err != nil || code != 0 || strings.Contains(out+errs, "MARKER") {
-		t.Fatalf("exit code %d, %v;\n%s\n%s", code, err, out, errs)
-	}
-	if got.Total.Writes == 0 || len(got.Objects) != 1 || got.Objects[0].Name != "secrets payments/tls" {
-		t.Errorf("got %+v, want writes to one secret", got)
+	return out, ended
+}
+
+// countedWrites adds up the periods that kube writers has printed so far. All writes must be those of the secret.
+func countedWrites(t *testing.T, out string) (writes int) {
+	t.Helper()
+	for periods := json.NewDecoder(strings.NewReader(out)); ; {
+		var got struct {
+			Total   struct{ Writes int }
+			Objects []struct{ Name string }
+		}
+		if periods.Decode(&got) != nil {
+			return writes
+		}
+		if got.Total.Writes > 0 && (len(got.Objects) != 1 || got.Objects[0].Name != "secrets payments/tls") {
+			t.Fatalf("got %+v, want writes to one secret", got)
+		}
+		writes += got.Total.Writes
 	}
 }

@@ -279,7 +279,7 @@ func TestTopGoesOnWhileAMemberHangs(t *testing.T) {
 	endpoints := slices.Sorted(slices.Values(servers.Endpoints()))
 	hung := servers.Members[slices.Index(servers.Endpoints(), endpoints[0])]
 	// top waits a fifth of the timeout for a silent member, and the default of these tests is minutes.
-	term := pty.Start(t, 80, clitest.Program(t, "etcdkit", hung.Endpoint, "top --interval 500ms --command-timeout 10s"))
+	term := pty.Start(t, 80, clitest.Program(t, "etcdkit", hung.Endpoint, "top --interval 500ms --command-timeout 1m"))
 	client := etcdtest.Client(t, endpoints[1:]...)
 	showsWriter := func(key string) {
 		etcdtest.Until(t, key+" on the screen", func(ctx context.Context) bool {

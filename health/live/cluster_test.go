@@ -12,10 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health/cluster"
@@ -179,58 +177,35 @@ func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 	}
 }
 
-func TestAMemberBehindASlowLinkIsNotSilent(t *testing.T) {
+// The patience grows with the real time that the answers take.
+func TestLongAMemberBehindASlowLinkIsNotSilent(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const patience = 20 * time.Millisecond
-		access := ask.Access{Dial: func(ctx context.Context, _ string) (ask.Client, error) {
-			if err := sleep.For(ctx, 25*patience); err != nil {
-				return nil, err
-			}
-			return soleMember{}, nil
-		}}
-		m := &live.Monitor{Access: access, Endpoints: []string{soleURL}, Patience: patience, Options: patient}
-		done, ticks := errors.New("measured"), 0
-		err := m.Run(t.Context(), patience, func(tick *live.Tick) error {
-			if !tick.Answered() {
-				return errors.New(tick.Members[0].Error)
-			}
-			ticks++
-			if ticks == 2 {
-				return done
-			}
-			return nil
-		})
-		if !errors.Is(err, done) {
-			t.Error(err)
+	need.SecondTier(t)
+	const patience = 20 * time.Millisecond
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	access := healthtest.Access()
+	access.Dial = func(ctx context.Context, endpoint string) (ask.Client, error) {
+		if err := sleep.For(ctx, 25*patience); err != nil {
+			return nil, err
 		}
+		return healthtest.Access().Dial(ctx, endpoint)
+	}
+	m := &live.Monitor{Access: access, Endpoints: servers.Endpoints(), Patience: patience, Options: patient}
+	done, ticks := errors.New("measured"), 0
+	err := m.Run(t.Context(), patience, func(tick *live.Tick) error {
+		if !tick.Answered() {
+			return errors.New(tick.Members[0].Error)
+		}
+		ticks++
+		if ticks == 2 {
+			return done
+		}
+		return nil
 	})
+	if !errors.Is(err, done) {
+		t.Error(err)
+	}
 }
-
-const soleURL = "http://m1:2379"
-
-// soleMember is a healthy cluster of one member, which answers at once.
-type soleMember struct{ ask.Client }
-
-func (soleMember) header() *pb.ResponseHeader { return &pb.ResponseHeader{ClusterId: 1, MemberId: 1} }
-
-func (s soleMember) Get(ctx context.Context, _ string, _ ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	return &clientv3.GetResponse{Header: s.header()}, ctx.Err()
-}
-
-func (s soleMember) MemberList(ctx context.Context, _ ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
-	return &clientv3.MemberListResponse{Header: s.header(), Members: []*pb.Member{{ID: 1, Name: "m1", ClientURLs: []string{soleURL}}}}, ctx.Err()
-}
-
-func (s soleMember) Status(ctx context.Context, _ string) (*clientv3.StatusResponse, error) {
-	return &clientv3.StatusResponse{Header: s.header(), Leader: 1}, ctx.Err()
-}
-
-func (s soleMember) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
-	return &clientv3.AlarmResponse{Header: s.header()}, ctx.Err()
-}
-
-func (soleMember) Close() error { return nil }
 
 // patient are the options of a monitor whose requests must not time out.
 var patient = cluster.Options{Timeout: time.Minute}

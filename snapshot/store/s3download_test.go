@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/test/support/faultproxy"
+	"github.com/etcdkit/etcdkit/test/support/need"
 )
 
 // stored puts an object of a few MiB past the proxy and returns the bucket
@@ -83,7 +84,9 @@ func TestADownloadThatAlwaysBreaksEnds(t *testing.T) {
 	}
 }
 
-func TestADownloadThatStallsAfterAFewBytesEnds(t *testing.T) {
+// The first bytes of each answer must arrive before a real timeout, which then expires.
+func TestLongADownloadThatStallsAfterAFewBytesEnds(t *testing.T) {
+	need.SecondTier(t)
 	const size = 1 << 20
 	var requests atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -104,7 +107,7 @@ func TestADownloadThatStallsAfterAFewBytesEnds(t *testing.T) {
 	defer server.Close()
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	s := open(t, "s3://bucket/", store.Options{Endpoint: server.URL, Region: "us-east-1", StallTimeout: 200 * time.Millisecond, RetryFor: time.Second})
+	s := open(t, "s3://bucket/", store.Options{Endpoint: server.URL, Region: "us-east-1", StallTimeout: time.Second, RetryFor: 5 * time.Second})
 	_, err := get(s, t.Context(), "x")
 	if err == nil || !strings.Contains(err.Error(), "stalled") || requests.Load() > 10 {
 		t.Errorf("got %v after %d requests, want a stall after a few", err, requests.Load())
