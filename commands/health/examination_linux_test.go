@@ -191,7 +191,7 @@ func TestAQuotaThatFillsASecondTime(t *testing.T) {
 	p := patientOf(t, etcdtest.ServerOptions{Flags: smallQuota()})
 	for range 2 {
 		p.fill(2)
-		p.finds("--sample 1ms", "NOSPACE is active", "the history", "--auto-compaction-retention", "!live keys fill")
+		p.finds("--sample 1ms --command-timeout 1m", "NOSPACE is active", "the history", "--auto-compaction-retention", "!live keys fill")
 		p.run(0, "etcdkit alarm recover --yes", "--auto-compaction-retention")
 	}
 }
@@ -209,5 +209,5 @@ func TestAFloodOfObjectsLeadsToItsWriter(t *testing.T) {
 		}
 	}
 	steps := []string{"etcdkit kube du --by manager", "deleting a namespace or scaling does not"}
-	p.finds("--sample 1ms", append(steps, "live keys fill the quota")...)
+	p.finds("--sample 1ms --command-timeout 1m", append(steps, "live keys fill the quota")...)
 }
