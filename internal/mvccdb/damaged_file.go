@@ -358,6 +358,23 @@ func (w *DamagedFile) HasPadding(r *Record) (bool, error) {
 	return pageBegin > begin && bytes.HasSuffix(onPage, zeros), nil
 }
 
+// IsFollowed reports whether bytes other than zeros follow a value in its last sector. The zeros with which bbolt pads
+// a page go on to its end, so they cannot be those at the end of such a value.
+func (w *DamagedFile) IsFollowed(r *Record) (bool, error) {
+	begin, err := w.pages.valueOffset(r)
+	if err != nil {
+		return false, err
+	}
+	end := begin + int64(len(r.RawValue))
+	rest := make([]byte, (sectorSize-end%sectorSize)%sectorSize)
+	if err := w.pages.readAt(rest, end); err != nil {
+		return false, fmt.Errorf("read page %d: %w", r.Page, err)
+	}
+	lastPage := r.RawValue[max(0, int64(len(r.RawValue))-end%int64(w.pages.PageSize())):]
+	zeros := []byte{0, 0, 0, 0}
+	return !allZero(rest) && bytes.Index(r.RawValue, zeros) >= len(r.RawValue)-len(lastPage), nil
+}
+
 // valueOffset returns the offset of Record.RawValue in the file.
 func (db *DB) valueOffset(r *Record) (int64, error) {
 	h := make([]byte, elementSize)

@@ -201,7 +201,7 @@ func (s *salvage) trackAfter(old *track, rec *record, stored *mvccdb.Record) *tr
 		k.isTorn = true
 		k.record = old.record
 		k.hash = old.hash
-	case rec.isPadded:
+	case rec.isPadded && !rec.isFollowed:
 		k.hasRival = true
 	}
 	// If etcd starts with a tree that hides a key, a request succeeds that had failed. Its record does not continue the

@@ -97,6 +97,10 @@ func (f *file) readRecords(ctx context.Context) (failed error) {
 			isPadded, err := f.HasPadding(stored)
 			failed = cmp.Or(failed, err)
 			rec.isPadded = isPadded
+			if isPadded {
+				rec.isFollowed, err = f.IsFollowed(stored)
+				failed = cmp.Or(failed, err)
+			}
 		}
 		if !rec.isTorn {
 			isZeroed, err := zeros.hasZeroedPage(stored, f.ZerosIn)

@@ -34,6 +34,7 @@ type record struct {
 	isLong     bool // it ends on an overflow page, which has no header and may be from another commit
 	isTorn     bool // its value is known to be wrong
 	isPadded   bool // its value is probably wrong; see padding.go
+	isFollowed bool // the next record follows its zeros, so a client has written them
 }
 
 func recordOf(r *mvccdb.Record) record {

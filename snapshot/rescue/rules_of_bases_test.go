@@ -122,17 +122,28 @@ func TestRulesOfTrees(t *testing.T) {
 		{"a value ends on the last page of another leaf, and is older than an intact WAL", func(s *stage) {
 			s.do(longPutOf("/long", "long"))
 			s.purge()
-			s.put("/a")
-			torn := s.tables().changed(s.test, "/long", func(kv *mvccpb.KeyValue) { clear(kv.Value[len(kv.Value)-100:]) })
-			s.doubtsKey("/long", s.directory(s.file(torn)))
+			torn := s.file(s.tables())
+			end := bytes.Index(torn, []byte(longValueOf("long"))) + len(longValueOf("long"))
+			clear(torn[end-100 : end+pageSize-end%pageSize])
+			s.doubtsKey("/long", s.directory(torn))
 		}},
 		{"no damage to the database: a client pads its values", func(s *stage) {
 			padded := longValueOf("long") + strings.Repeat("\x00", 100)
 			s.do(clientv3.OpPut("/old", padded))
 			s.purge()
 			s.put("/a")
+			s.accepts(s.file(s.tables()))
+			s.do(clientv3.OpPut("/new", padded))
+			before := s.lastIndex()
+			s.put("/b")
+			s.rescues(rescue.Earlier, withEditedWAL(s.test, s.directory(s.file(s.tables())), endingAt(before)))
+		}},
+		{"no damage to the database: a client pads the last value of a leaf", func(s *stage) {
+			padded := longValueOf("long") + strings.Repeat("\x00", 100)
+			s.do(clientv3.OpPut("/old", padded))
+			s.purge()
 			db := s.tables()
-			dir := s.directory(s.file(db)) // alone, it looks like that of the previous case
+			dir := s.directory(s.file(db)) // alone, it has the same bytes as one with a torn value
 			s.passesJudge(dir)
 			s.doubtsKey("/old", dir)
 			s.salvages("/old", dir)
