@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
@@ -27,11 +28,8 @@ func StatFilesystem(dir string) (Filesystem, error) {
 	if err := unix.Fstatfs(int(f.Fd()), &st); err != nil {
 		return Filesystem{}, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	fs := Filesystem{
-		Type:       magicName(int64(st.Type)),          // uint32 on s390x
-		FreeBytes:  int64(st.Bavail) * int64(st.Bsize), // the same
-		TotalBytes: int64(st.Blocks) * int64(st.Bsize), // the same
-	}
+	space := freespace.FromStatfs(&st)
+	fs := Filesystem{Type: magicName(int64(st.Type)), FreeBytes: space.Free, TotalBytes: space.Total} // Type is a uint32 on s390x
 	// All below comes from /proc and /sys, which a container may hide.
 	m, ok := mountOf(machine.Self(machine.Local), int(f.Fd()))
 	if !ok {

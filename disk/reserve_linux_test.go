@@ -22,7 +22,7 @@ func TestAMeasurementKeepsTheReserveOfEtcd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx := freespace.WithReserve(t.Context(), &freespace.Reserve{IsUsedByEtcd: func(string) bool { return true }})
+	ctx := freespace.WithReserve(t.Context(), &freespace.Reserve{EtcdOn: func(string) freespace.User { return freespace.Ordinary }})
 	if err := newReport(opts, Filesystem{}).measure(ctx, opts); !errors.Is(err, freespace.ErrTooLittle) {
 		t.Errorf("got %v, want a refusal", err)
 	}

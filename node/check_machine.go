@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -131,23 +132,27 @@ type room struct {
 
 // roomFor measures the filesystems of the data directory and of the WAL, for a database of this size.
 func (m *Machine) roomFor(job *Job, databaseBytes int64) []room {
-	data := measure(job, m.data().Member, databaseBytes)
+	data := m.measure(job, m.data().Member, databaseBytes)
 	if m.WALDir == "" {
 		data.need += walBytes
 		return []room{data}
 	}
-	return []room{data, measure(job, m.WALDir, walBytes)}
+	return []room{data, m.measure(job, m.WALDir, walBytes)}
 }
 
-// measure returns the room beside a folder of etcd, which need not exist.
-func measure(job *Job, folder string, need int64) room {
+// measure returns the room beside a folder of etcd, which need not exist. It counts what the user of etcd can write.
+func (m *Machine) measure(job *Job, folder string, need int64) room {
 	r := room{folder: filepath.Dir(folder), need: need, setAside: datadir.SetAside(folder)}
 	for !exists(r.folder) {
 		r.folder = filepath.Dir(r.folder)
 	}
-	free, err := freespace.Of(r.folder)
+	uid := os.Geteuid()
+	if ids := m.dataOwner(); ids != nil {
+		uid = ids.UID
+	}
+	free, err := freespace.Of(r.folder, freespace.UserOf(uid))
 	r.err = err
-	r.free = int64(free) + datadir.Size(job.staged(folder)) // what an interrupted run has left is deleted first
+	r.free = free + datadir.Size(job.staged(folder)) // what an interrupted run has left is deleted first
 	return r
 }
 

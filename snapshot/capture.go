@@ -175,7 +175,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 // stream encodes the snapshot of a member and passes it to put.
 func (c *candidate) stream(ctx context.Context, opts SaveOptions, m *repository.Manifest, put sink) (*stream.Checked, error) {
 	if opts.Stage != "" && !opts.Compressed() {
-		if err := freespace.Require(ctx, opts.Stage, c.status.DbSize, "--stage"); err != nil {
+		if err := freespace.Require(freespace.ForBackup(ctx), opts.Stage, c.status.DbSize, "--stage"); err != nil {
 			return nil, err
 		}
 	}

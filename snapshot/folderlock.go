@@ -3,32 +3,37 @@ package snapshot
 import (
 	"context"
 	"errors"
-	"os"
+	"io/fs"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
-// lockPatience is the longest wait for another save that is renaming its files.
-const lockPatience = 10 * time.Second
-
-// errLocked means that another process holds the lock.
-var errLocked = errors.New("the directory is locked")
+const (
+	// lockPatience is the longest wait for another save that is renaming its files.
+	lockPatience = 10 * time.Second
+	// lockName exists while a save holds the lock. The folder itself is not locked, because scripts do that with flock(1).
+	lockName = ".etcdkit-save.lock"
+)
 
 // withFolderLocked calls fn while it holds the lock of a folder, so that two saves cannot
-// mix a file and its manifest. If the file system does not support locks, it calls fn
-// without one.
+// mix a file and its manifest. If locks are denied or not supported, it calls fn without one.
 func withFolderLocked(ctx context.Context, dir string, fn func() error) error {
-	folder, err := os.Open(dir) //nolint:forbidigo // this is a folder
+	folder, err := dirfd.Open(dir)
 	if err != nil {
 		return err
 	}
-	defer folder.Close() // unlocks it
+	defer folder.Close()
 	ctx, cancel := context.WithTimeout(ctx, lockPatience)
 	defer cancel()
 	for wait := time.Millisecond; ; wait = min(2*wait, 100*time.Millisecond) {
-		err := tryLockFolder(folder)
-		if err == nil || !errors.Is(err, errLocked) {
+		lock, err := scratch.OpenOrCreate(folder, lockName)
+		if err == nil {
+			defer func() { _ = lock.Remove() }() // if the file remains, the next save removes it
+		}
+		if !errors.Is(err, scratch.ErrLocked) && !errors.Is(err, fs.ErrNotExist) { // its holder has just removed it
 			return fn()
 		}
 		if sleep.For(ctx, wait) != nil {

@@ -43,7 +43,7 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 	// If the run cannot be registered, its leftovers are removed by age.
 	run, _ := opts.Runs.Start(repository.NewRun(), repository.RunFile{Repository: repository.Absolute(name)})
 	defer run.End()
-	temp := "." + file + "." + run.ID + partSuffix
+	temp := "." + stem(file) + "." + run.ID + partSuffix
 	var old oldFile
 	saved, err := src.capture(ctx, opts, run.ID, sink{stored: old.ask, put: func(ctx context.Context, m *repository.Manifest, r io.Reader, size int64) error {
 		old = oldFile{name: name, overwrite: opts.Overwrite}
@@ -132,7 +132,10 @@ func publish(ctx context.Context, folder renamer, temp string, m *repository.Man
 }
 
 // asideName returns the temporary name of a file's manifest while the file is replaced.
-func asideName(file string) string { return "." + file + repository.ManifestSuffix + ".old" }
+func asideName(file string) string { return "." + stem(file) + repository.ManifestSuffix + ".old" }
+
+// stem returns the part of a file's temporary names that identifies it. It leaves room for two sets of suffixes.
+func stem(file string) string { return dirfd.Shorten(file, 64) }
 
 // sweepParts removes unfinished files of the same name: those of dead runs of this machine
 // at once, those of unknown runs after StaleAfter.
@@ -149,11 +152,11 @@ func (o SaveOptions) sweepParts(name string) (cleaned []retention.Leftover, err 
 	}
 	defer dir.Close()
 	names, err := dir.Names()
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrPermission) { // it may be written to all the same
 		return nil, err
 	}
 	hex := fmt.Sprintf(`\.[0-9a-f]{%d}\%s`, repository.RunDigits, partSuffix)
-	part := regexp.MustCompile(`^\.\.?` + regexp.QuoteMeta(filepath.Base(name)) + `\.([0-9a-f]+)\` + partSuffix + `(` + hex + `)?$`)
+	part := regexp.MustCompile(`^\.\.?` + regexp.QuoteMeta(stem(filepath.Base(name))) + `\.([0-9a-f]+)\` + partSuffix + `(` + hex + `)?$`)
 	for _, entry := range names {
 		found := part.FindStringSubmatch(entry)
 		if found == nil || living[found[1]] {

@@ -57,7 +57,7 @@ type putBackOptions struct {
 func newDBPutBackCmd(a *app.App) *cobra.Command {
 	var o putBackOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1, app.Guarded).Recovers().Takes(app.ArgSourceOrLive).FlagTakes("prefix", app.ArgSourceKey).FlagTakes("save-to", app.ArgFile).
+		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgSourceOrLive).FlagTakes("prefix", app.ArgSourceKey).FlagTakes("save-to", app.ArgFile).
 			CommonFlags("prefix rev dry-run overwrite"),
 		Use: "put-back SOURCE --prefix PREFIX", Short: "Write deleted keys back into the live cluster", Long: putBackHelp,
 		Example: "  etcdkit db put-back @main/latest --prefix /app/ --dry-run\n  etcdkit db put-back live --rev 4711 --prefix /app/\n" +

@@ -54,7 +54,7 @@ func NewAlarmRecoverCmd(a *app.App) *cobra.Command {
 		Example: "  etcdkit alarm recover --dry-run\n  etcdkit alarm recover --keep 0",
 		Args:    cobra.NoArgs,
 		RunE: a.Run(func(ctx context.Context, _ []string) error {
-			free, err := freeSpace(diskFree, dataDirs)
+			free, err := freeSpace(a, diskFree, dataDirs)
 			if err != nil {
 				return err
 			}

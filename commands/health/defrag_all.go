@@ -84,7 +84,7 @@ running; 129, 130, 131, 143 ended by a signal.`,
 // smallestShare stands for 0, which package cluster would replace with its default.
 const smallestShare = 1e-9
 
-func (o *defragOptions) parse() error {
+func (o *defragOptions) parse(a *app.App) error {
 	var err error
 	o.MinFree, err = flagvalue.ParseBytes(o.minFree)
 	if err != nil {
@@ -96,13 +96,13 @@ func (o *defragOptions) parse() error {
 	// Package cluster replaces 0 with its default, so 0 becomes the smallest value.
 	o.MinFree = max(1, o.MinFree)
 	o.MinFragmentation, o.MinQuotaUsed = max(smallestShare, o.MinFragmentation), max(smallestShare, o.MinQuotaUsed)
-	o.DiskFree, err = freeSpace(o.diskFree, o.dataDirs)
+	o.DiskFree, err = freeSpace(a, o.diskFree, o.dataDirs)
 	o.MustExist = slices.Sorted(maps.Keys(o.DiskFree))
 	return err
 }
 
 func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
-	if err := opts.parse(); err != nil {
+	if err := opts.parse(a); err != nil {
 		return err
 	}
 	opts.Force = a.Global.Force

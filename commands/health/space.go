@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -21,7 +22,7 @@ func bindSpace(f *pflag.FlagSet, diskFree, dataDirs *[]string) {
 }
 
 // freeSpace returns the free bytes of each member given by the flags.
-func freeSpace(diskFree, dataDirs []string) (map[string]int64, error) {
+func freeSpace(a *app.App, diskFree, dataDirs []string) (map[string]int64, error) {
 	free := map[string]int64{}
 	for _, pair := range diskFree {
 		name, size, ok := strings.Cut(pair, "=")
@@ -39,11 +40,14 @@ func freeSpace(diskFree, dataDirs []string) (map[string]int64, error) {
 		if !ok {
 			return nil, cli.Usagef("invalid --data-dir %q: want NAME=DIR, such as m1=/var/lib/etcd", pair)
 		}
-		n, err := freespace.Of(dir)
+		n, err := a.FreeForEtcd(dir)
+		if errors.Is(err, freespace.ErrUnknown) {
+			continue
+		}
 		if err != nil {
 			return nil, cli.Usagef("--data-dir %s: %w", name, err)
 		}
-		free[name] = int64(n)
+		free[name] = n
 	}
 	return free, nil
 }

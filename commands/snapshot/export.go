@@ -86,7 +86,7 @@ func writePlainSnapshot(ctx context.Context, src *repository.Opened, path string
 	if _, err := os.Stat(parent); err != nil {
 		return 0, hint.With(err, "create the directory or correct the path")
 	}
-	if err := freespace.Require(ctx, parent, src.Size, ""); err != nil {
+	if err := freespace.Check(ctx, parent, src.Size); err != nil {
 		return 0, hint.Replace(err, "free some space, or write the file to another directory")
 	}
 	folder, err := sources.TemporaryFolder(parent)

@@ -31,8 +31,8 @@ const fewInodes = 8
 
 func disksOf(n distro.Node) (disks []disk) {
 	for _, dir := range []string{n.DataDir, n.WALDir} {
-		if free, err := freespace.Of(dir); err == nil && filepath.IsAbs(dir) {
-			disks = append(disks, disk{dir, int64(free), freespace.LacksInodes(dir, fewInodes)})
+		if free, err := freespace.Of(dir, freespace.Ordinary); err == nil && filepath.IsAbs(dir) {
+			disks = append(disks, disk{dir, free, freespace.LacksInodes(dir, fewInodes)})
 		}
 	}
 	return disks

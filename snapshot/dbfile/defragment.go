@@ -3,8 +3,8 @@ package dbfile
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/storage/backend"
@@ -33,13 +33,11 @@ func Defragment(ctx context.Context, dataDir string, wait time.Duration, log *za
 	if err != nil {
 		return nil, err
 	}
-	if err := checkBeforeWriting(ctx, dataDir, wait); err != nil {
+	report, err := checkBeforeWriting(ctx, dataDir, wait)
+	if err != nil {
 		return nil, err
 	}
-	if free, lacks := freespace.Lacks(dataDir, uint64(info.Size())); lacks {
-		return nil, hint.With(fmt.Errorf("%w: %s has %d MiB free, but %d MiB may be needed", freespace.ErrTooLittle, dataDir, free>>20, info.Size()>>20), "free some space first")
-	}
-	if err := freespace.Keep(ctx, dataDir, info.Size()); err != nil { // another etcd may use this disk
+	if err := freespace.Check(ctx, filepath.Dir(path), sizeOfCopy(report)); err != nil {
 		return nil, hint.Replace(err, "free some space first")
 	}
 	if log == nil {
@@ -52,6 +50,15 @@ func Defragment(ctx context.Context, dataDir string, wait time.Duration, log *za
 	d = &Defragmented{DataDir: dataDir, Before: info.Size(), After: after}
 	_ = d.measureHistory(ctx, wait) // it only improves the advice, and an etcd may have started meanwhile
 	return d, nil
+}
+
+// sizeOfCopy estimates the size of a database after a defragmentation, which fills each page to 90%.
+func sizeOfCopy(r *mvccdb.Report) (size int64) {
+	const elementHeader = 16
+	for _, b := range r.Buckets {
+		size += b.Bytes + int64(b.Elements)*elementHeader
+	}
+	return min(size+size/9, int64(r.Pages-r.FreePages)*int64(r.PageSize))
 }
 
 // rewrite defragments the database and returns its new size.
@@ -77,20 +84,20 @@ func rewrite(dataDir string, wait time.Duration, log *zap.Logger) (size int64, e
 }
 
 // checkBeforeWriting returns an error if a database is in use or damaged.
-func checkBeforeWriting(ctx context.Context, dataDir string, wait time.Duration) (err error) {
+func checkBeforeWriting(ctx context.Context, dataDir string, wait time.Duration) (_ *mvccdb.Report, err error) {
 	f, err := Open(ctx, dataDir, wait)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	report, err := f.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, d := range report.Damage {
 		if d.Page > 1 { // the next write repairs a damaged meta page
-			return &FileError{f.Path, &DamageError{First: d, Count: report.DamageCount}}
+			return nil, &FileError{f.Path, &DamageError{First: d, Count: report.DamageCount}}
 		}
 	}
-	return nil
+	return report, nil
 }

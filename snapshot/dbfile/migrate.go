@@ -72,7 +72,7 @@ func Migrate(ctx context.Context, opts MigrateOptions) (*Migrated, error) {
 	if _, err := os.Stat(path); err != nil {
 		return nil, err
 	}
-	if err := checkBeforeWriting(ctx, opts.DataDir, opts.Wait); err != nil {
+	if _, err := checkBeforeWriting(ctx, opts.DataDir, opts.Wait); err != nil {
 		return nil, err
 	}
 	if opts.WALDir == "" {

@@ -30,6 +30,7 @@ func privateFolders() scratch.Kind { return scratch.Kind{Prefix: ".etcdkit-db-",
 type private struct {
 	home   *dirfd.Dir      // the folder of the database
 	folder *scratch.Folder // the private one, in home
+	work   *dirfd.Dir      // the one of both in which etcd's packages work
 	shown  string          // the path of the database, for messages
 }
 
@@ -52,14 +53,26 @@ func openPrivate(dataDir string) (_ *private, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("create a directory beside the database: %w", err)
 	}
-	if err := p.home.Link(databaseName, p.folder.Dir(), databaseName); err != nil {
-		return nil, hint.With(err, "the filesystem must support hard links")
+	p.work = p.folder.Dir()
+	if err := p.home.Link(databaseName, p.work, databaseName); err != nil {
+		if !p.isHomeAsPrivate() {
+			return nil, hint.With(err, "without hard links, only the owner of %s may change the database: run this as that user", p.home.Path())
+		}
+		p.work = p.home
 	}
-	f, err := p.folder.Dir().OpenFile(databaseName, os.O_RDWR, 0) // no link, no pipe
+	f, err := p.work.OpenFile(databaseName, os.O_RDWR, 0) // no link, no pipe
 	if err != nil {
 		return nil, dirfd.WithPath(err, p.folder.Path(), p.home.Path())
 	}
 	return p, f.Close()
+}
+
+// isHomeAsPrivate reports whether the folder of the database can replace the private one: whoever can change it can
+// also change the private one, or this process has no privileges to misuse.
+func (p *private) isHomeAsPrivate() bool {
+	home, homeErr := p.home.Stat()
+	own, ownErr := p.folder.Dir().Stat()
+	return os.Geteuid() != 0 || (homeErr == nil && ownErr == nil && home.UID == own.UID && home.Mode&^own.Mode&0o022 == 0)
 }
 
 // openHome opens the folder of the database. A link on the way counts only if no other
@@ -80,7 +93,7 @@ func openHome(dataDir string) (*dirfd.Dir, error) {
 	return at, err
 }
 
-func (p *private) path() string { return filepath.Join(p.folder.Through(), databaseName) }
+func (p *private) path() string { return filepath.Join(p.work.Through(), databaseName) }
 
 // update opens the database for writing, and turns the panics and exits by which etcd's
 // packages give up into errors.
@@ -102,26 +115,43 @@ func (p *private) update(wait time.Duration, log *zap.Logger, fn func(backend.Ba
 // the mode and the owner of the old one: root rewrites a database that etcd opens as
 // another user.
 func (p *private) keep(mode os.FileMode, before *owner.IDs) (err error) {
-	f, err := p.folder.Dir().OpenFile(databaseName, os.O_RDWR, 0)
+	f, err := p.work.OpenFile(databaseName, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := f.Chmod(mode); err != nil {
-		return err
+	if err := giveBack(f, mode, before, owner.Of(p.path())); err != nil {
+		return hint.With(err, "run this as root, or as the user that owns %s", p.shown)
 	}
-	if now := owner.Of(p.path()); before != nil && now != nil && *now != *before {
-		if err := f.Chown(before.UID, before.GID); err != nil {
-			return hint.With(err, "run this as root, or as the user that owns %s", p.shown)
+	if p.work != p.home {
+		if err := p.ensureUnused(); err != nil {
+			return err
+		}
+		if err := p.work.Rename(databaseName, p.home, databaseName); err != nil {
+			return err
 		}
 	}
-	if err := p.ensureUnused(); err != nil {
-		return err
-	}
-	if err := p.folder.Dir().Rename(databaseName, p.home, databaseName); err != nil {
-		return err
-	}
 	return p.home.Sync()
+}
+
+// giveBack gives a new file with mode 0600 the mode, the group and the owner of the old one, as far as this user and the
+// filesystem permit. It returns an error only if the old owner would be locked out.
+func giveBack(f *os.File, mode os.FileMode, before, now *owner.IDs) error {
+	const ofGroup = 0o060
+	if before == nil || now == nil {
+		before, now = &owner.IDs{}, &owner.IDs{}
+	}
+	if now.GID != before.GID && f.Chown(-1, before.GID) != nil {
+		mode &^= ofGroup // another group must not get these rights
+	}
+	isShared := f.Chmod(mode) == nil && mode&ofGroup == ofGroup
+	if now.UID == before.UID {
+		return nil
+	}
+	if err := f.Chown(before.UID, -1); !isShared {
+		return err
+	}
+	return nil
 }
 
 // ensureUnused returns an error if an etcd has started on the old file since the new one

@@ -67,10 +67,7 @@ type unusableError struct{ error }
 
 // create writes a database of about size bytes, lets feed change it, and checks it.
 func (r *rescue) create(ctx context.Context, b *base, size int64, write func(io.Writer) (meta []byte, err error), feed func(*replay.Applier) error) (*outcome, error) {
-	if free, lacks := freespace.Lacks(r.folder.Through(), uint64(size)); lacks {
-		return nil, fmt.Errorf("%w: %s has %d MiB free, but the rescue needs %d MiB more", freespace.ErrTooLittle, filepath.Dir(r.folder.Path()), free>>20, size>>20)
-	}
-	if err := freespace.Keep(ctx, filepath.Dir(r.folder.Path()), size); err != nil {
+	if err := freespace.Check(ctx, filepath.Dir(r.folder.Path()), size); err != nil {
 		return nil, err
 	}
 	r.built++

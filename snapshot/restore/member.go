@@ -96,33 +96,31 @@ func (m *newMember) writeLog(t *stagedDir, cl *membership.RaftCluster, r *Restor
 	if err != nil {
 		return fmt.Errorf("write the write-ahead log: %w", err)
 	}
-	// A child that is forked now would share the lock of the WAL until its exec, and keep a drill from starting.
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	w, err := wal.Create(m.log, t.stagedWAL(), metadata)
-	if err != nil {
-		return fmt.Errorf("create the write-ahead log: %w", err)
-	}
-	defer func() { err = errors.Join(err, w.Close()) }()
-
 	entries, voters, err := joinEntries(cl)
 	if err != nil {
 		return err
 	}
 	commit, term := uint64(len(entries)), uint64(firstTerm)
-	if err := w.Save(&raftpb.HardState{Term: &term, Vote: &voters[0], Commit: &commit}, entries); err != nil {
-		return fmt.Errorf("write the write-ahead log: %w", err)
-	}
 	conf := &raftpb.ConfState{Voters: voters}
 	err = snap.New(m.log, t.snapDir()).SaveSnap(&raftpb.Snapshot{
 		Data:     etcdserver.GetMembershipInfoInV2Format(m.log, cl),
 		Metadata: &raftpb.SnapshotMetadata{Index: &commit, Term: &term, ConfState: conf},
 	})
-	if err == nil {
-		err = removePublicAccess(t.snapDir())
-	}
 	if err != nil {
 		return fmt.Errorf("write the raft snapshot: %w", err)
+	}
+	removePublicAccess(t.snapDir())
+	// A child that is forked now would share the lock of the WAL until its exec, and keep a drill from starting.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	// This comes last, because it also tries to allocate the next file, which may fill the disk.
+	w, err := wal.Create(m.log, t.stagedWAL(), metadata)
+	if err != nil {
+		return fmt.Errorf("create the write-ahead log: %w", err)
+	}
+	defer func() { err = errors.Join(err, w.Close(), removeNextFile(t.stagedWAL())) }()
+	if err := w.Save(&raftpb.HardState{Term: &term, Vote: &voters[0], Commit: &commit}, entries); err != nil {
+		return fmt.Errorf("write the write-ahead log: %w", err)
 	}
 	if err := w.SaveSnapshot(&walpb.Snapshot{Index: &commit, Term: &term, ConfState: conf}); err != nil {
 		return fmt.Errorf("write the write-ahead log: %w", err)
@@ -132,13 +130,15 @@ func (m *newMember) writeLog(t *stagedDir, cl *membership.RaftCluster, r *Restor
 
 // removePublicAccess makes the files in dir readable and writable only for their
 // owner. etcd creates its raft snapshots with a mode that depends on the umask.
-func removePublicAccess(dir string) error {
-	entries, err := os.ReadDir(dir)
+func removePublicAccess(dir string) {
+	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		err = errors.Join(err, os.Chmod(filepath.Join(dir, e.Name()), 0o600))
+		_ = os.Chmod(filepath.Join(dir, e.Name()), 0o600) // a share may have fixed modes, and these files hold only the members
 	}
-	return err
 }
+
+// removeNextFile removes what a closed WAL has left of its next file if that did not fit.
+func removeNextFile(dir string) error { return os.RemoveAll(filepath.Join(dir, "0.tmp")) }
 
 // joinEntries returns a log entry that adds each member of cl, and the IDs of
 // these members.

@@ -195,7 +195,7 @@ func newPlanCopy(ctx context.Context, src Source, opts Options) planCopy {
 	if (opts.Served == 0 && opts.ToRevision == 0 && !opts.PlanState) || src.At != nil {
 		return planCopy{}
 	}
-	if _, lacks := freespace.Lacks(os.TempDir(), uint64(max(src.Size, 0))); lacks {
+	if _, lacks := freespace.Lacks(os.TempDir(), src.Size); lacks {
 		return planCopy{}
 	}
 	file, err := scratch.NewFile(ctx, "", "etcdkit-scratch-")

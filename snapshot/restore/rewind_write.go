@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
@@ -83,8 +84,8 @@ func (w *rewinder) copyFromDatabase(ctx context.Context, db *mvccdb.DB, out io.W
 
 // mayBecomeFull reports whether a folder lacks room for a second database of this size, whose pages may be less full.
 func mayBecomeFull(dir string, size int64) bool {
-	free, err := freespace.Of(dir)
-	return err != nil || int64(free) < 2*size+walSpace
+	free, err := freespace.Of(dir, freespace.Ordinary)
+	return err != nil || free < 2*size+2*wal.SegmentSizeBytes
 }
 
 // addEmptyFreelist lets bbolt open a database without searching it for free pages.

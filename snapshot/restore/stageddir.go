@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
@@ -27,9 +28,6 @@ const (
 	stagePrefix  = ".etcdkit-restore-"
 	stagedLog    = "wal" // name of a write-ahead log that is built beside the member directory
 	lostAndFound = "lost+found"
-	// walSpace is the number of bytes that etcd allocates for its log: the
-	// first segment, and the next one as soon as it starts.
-	walSpace = 2 * 64 << 20
 	// logPlaced is logged after each move into place.
 	logPlaced = "moved into place"
 )
@@ -89,7 +87,7 @@ func openStagedDir(ctx context.Context, opts Options, size int64) (_ *stagedDir,
 		return nil, err
 	}
 	if err := t.checkFreeSpace(ctx, size); err != nil {
-		return nil, err
+		return nil, hint.Replace(err, "free some space, or restore to another filesystem")
 	}
 	return t, t.named(t.makeStage())
 }
@@ -220,30 +218,27 @@ func (t *stagedDir) checkEmpty(moveAside bool) error {
 	return nil
 }
 
-// checkFreeSpace returns an error if size bytes and the write-ahead log do not
-// fit.
+// checkFreeSpace returns an error if size bytes and the first file of the write-ahead log do not fit.
 func (t *stagedDir) checkFreeSpace(ctx context.Context, size int64) error {
-	need := uint64(max(size, 0))
-	if t.noWAL {
-		return ensureFree(ctx, t.dir, need)
+	switch size = min(max(size, 0), 1<<62); { // a manifest may claim any size
+	case t.noWAL:
+		return freespace.Check(ctx, t.dir, size)
+	case t.walAt == nil:
+		return checkWithWAL(ctx, t.dir, size)
 	}
-	if t.walAt == nil {
-		return ensureFree(ctx, t.dir, need+walSpace)
-	}
-	if err := ensureFree(ctx, t.dir, need); err != nil {
+	if err := freespace.Check(ctx, t.dir, size); err != nil {
 		return err
 	}
-	return ensureFree(ctx, t.walAt.Path(), walSpace)
+	return checkWithWAL(ctx, t.walAt.Path(), 0)
 }
 
-// ensureFree returns an error if the filesystem of dir has fewer than need bytes
-// free, besides the reserve of a running etcd.
-func ensureFree(ctx context.Context, dir string, need uint64) error {
-	if free, lacks := freespace.Lacks(dir, need); lacks {
-		return hint.With(fmt.Errorf("%w: %s has %d MiB free, but %d MiB are needed", freespace.ErrTooLittle, dir, free>>20, need>>20),
-			"free some space, or restore to another filesystem")
+// checkWithWAL counts one file of the WAL as needed. An open WAL also takes the next one if that fits, so both count for
+// the reserve.
+func checkWithWAL(ctx context.Context, dir string, size int64) error {
+	if err := freespace.Check(freespace.WithReserve(ctx, nil), dir, size+wal.SegmentSizeBytes); err != nil {
+		return err
 	}
-	return freespace.Keep(ctx, dir, int64(need))
+	return freespace.Keep(ctx, dir, size+2*wal.SegmentSizeBytes)
 }
 
 // sweepStages removes the stages of interrupted restores.

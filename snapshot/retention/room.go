@@ -45,7 +45,7 @@ func PlanRoom(ctx context.Context, repo store.Store, opts PruneOptions, refusal 
 	for _, d := range all.Decisions {
 		total += d.Backup.StoredBytes
 	}
-	spare := refusal.Free - freespace.ReserveBytes
+	spare := refusal.Spare()
 	next := max(refusal.Need, all.Decisions[len(all.Decisions)-1].Backup.StoredBytes)
 	margins := []int64{next + next/4, next / 4, 0} // for growth, and for a backup that no limit deletes
 	if !refusal.IsPartial && refusal.Need < next {

@@ -36,8 +36,8 @@ func (p *Plan) AffordableLevel(ctx context.Context, size int64, room Room) repos
 
 // shortage says which of these amounts of memory and of temporary files is lacking, or returns "".
 func (r Room) shortage(ctx context.Context, memory, files int64) string {
-	if free, lacks := freespace.Lacks(r.Scratch, uint64(files)); lacks {
-		return fmt.Sprintf("a drill needs %s in %s, which has %s free (TMPDIR selects another directory)", output.Bytes(files), r.Scratch, output.Bytes(int64(free)))
+	if free, lacks := freespace.Lacks(r.Scratch, files); lacks {
+		return fmt.Sprintf("a drill needs %s in %s, which has %s free (TMPDIR selects another directory)", output.Bytes(files), r.Scratch, output.Bytes(free))
 	}
 	if freespace.Keep(ctx, r.Scratch, files) != nil {
 		return fmt.Sprintf("a drill needs %s in %s, which would leave too little for the etcd on that disk (TMPDIR selects another directory)", output.Bytes(files), r.Scratch)

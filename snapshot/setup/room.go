@@ -28,15 +28,19 @@ func (p *Plan) CheckRoom(ctx context.Context, name string, rules retention.Polic
 	}
 	interval = cmp.Or(interval, time.Hour)
 	need := rules.Bytes(first.StoredBytes, interval)
-	refusal, ok := errors.AsType[*freespace.ReserveError](freespace.Keep(ctx, folder.URL(), need-stored))
+	refusal, ok := errors.AsType[*freespace.ReserveError](freespace.Keep(freespace.ForBackup(ctx), folder.URL(), need-stored))
 	if !ok {
 		return
 	}
-	room := max(0, refusal.Free+stored-freespace.ReserveBytes)
+	room := max(0, refusal.Spare()+stored)
 	next := "keep the backups on another disk, or in a bucket"
 	if limit := room - 2*first.StoredBytes; limit >= 2*first.StoredBytes && limit >= 1<<20 {
 		next += fmt.Sprintf(", or limit them:%s", hint.Command("etcdkit", "config", "set-repository", name, "--max-size", fmt.Sprint(limit>>20, "MiB")))
 	}
-	p.remarks.Warn("the retention rules will not fit beside etcd: with a backup of %s every %s, they keep about %s, but its disk has room for only %s. Saves will then fail; %s",
-		output.Bytes(first.StoredBytes), output.Duration(interval), output.Bytes(need), output.Bytes(room), next)
+	where := " beside etcd"
+	if refusal.IsForRoot {
+		where = ""
+	}
+	p.remarks.Warn("the retention rules will not fit%s: with a backup of %s every %s, they keep about %s, but its disk has room for only %s. Saves will then fail; %s",
+		where, output.Bytes(first.StoredBytes), output.Duration(interval), output.Bytes(need), output.Bytes(room), next)
 }

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
@@ -91,7 +92,7 @@ func meterFor(ctx context.Context, dir, key string, opts PutOptions) (*freespace
 	if opts.IsRecord || slices.Contains([]string{".json", ".minisig", ".sha256"}, path.Ext(key)) {
 		return freespace.NewMeter(freespace.WithReserve(ctx, nil), dir), nil
 	}
-	meter := freespace.NewMeter(ctx, dir)
+	meter := freespace.NewMeter(freespace.ForBackup(ctx), dir)
 	if opts.MayShrink {
 		return meter, meter.Expect(0)
 	}
@@ -99,7 +100,10 @@ func meterFor(ctx context.Context, dir, key string, opts PutOptions) (*freespace
 }
 
 // tempName is the name of an unfinished file.
-func tempName(name, id string) string { return "." + name + "." + id + partSuffix }
+func tempName(name, id string) string {
+	suffix := "." + id + partSuffix
+	return "." + dirfd.Shorten(name, 1+len(suffix)) + suffix
+}
 
 // writeFile copies src into file, syncs and closes it.
 func writeFile(ctx context.Context, file *os.File, meter *freespace.Meter, src io.Reader) (total int64, err error) {
@@ -208,7 +212,7 @@ func (f *Folder) Delete(_ context.Context, key string) error {
 		defer at.Close()
 		err = at.remove()
 	}
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG) {
 		return nil
 	}
 	if err == nil {
@@ -241,7 +245,7 @@ func (f *Folder) Abort(_ context.Context, u Upload) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	return explainFile("remove "+tempName(f.path(u.Key), u.ID), err)
+	return explainFile("remove the unfinished "+f.path(u.Key), err)
 }
 
 // SetLock implements Store: a folder cannot protect its files.

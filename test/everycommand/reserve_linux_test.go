@@ -48,6 +48,7 @@ func keepingLines() []string {
 		"secrets scan SAFE/repo/latest",
 		"playground -- true", "playground --from SAFE/plain.db -- true",
 		"defrag --data-dir stopped",
+		"db put-back SAFE/repo/latest --prefix /registry/ --force --yes",
 	}
 }
 
@@ -56,7 +57,6 @@ func recoveringLines() []string {
 	return []string{
 		"snapshot restore SAFE/plain.db --data-dir restored",
 		"snapshot rescue stopped --to rescued.db",
-		"db put-back SAFE/repo/latest --prefix /registry/ --force --yes",
 	}
 }
 

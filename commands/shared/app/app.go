@@ -21,7 +21,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/output/progress"
@@ -181,7 +180,7 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 		}
 		noteEnd := a.note(cmd, args)
 		ctx := progress.WithWaits(cmd.Context(), func(what string) func() { return a.Waiting(longWait, "%s", what) })
-		ctx = freespace.WithReserve(etcd.WithGivenTimeout(ctx, a.Global.CommandTimeout), a.reserveFor(cmd))
+		ctx = a.withRoom(etcd.WithGivenTimeout(ctx, a.Global.CommandTimeout), cmd)
 		err := a.watchForKine(ctx, cmd, func(ctx context.Context) error { return offerIgnoreSpace(a.explain(ctx, cmd, fn(ctx, args))) })
 		noteEnd(err)
 		a.warnOfGuesses(cmd.Flags())

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/etcdkit/etcdkit/health/cluster/ask"
-	"github.com/etcdkit/etcdkit/internal/files/freespace"
 )
 
 // OwnDisk is the disk of the member on this host.
@@ -21,7 +20,7 @@ func (a *App) OwnDisk(ctx context.Context, access ask.Access) *OwnDisk {
 	if node.DataDir == "" || node.LocalURL == "" {
 		return nil
 	}
-	free, err := freespace.Of(node.DataDir)
+	free, err := a.FreeForEtcd(node.DataDir)
 	if err != nil {
 		return nil
 	}
@@ -36,5 +35,5 @@ func (a *App) OwnDisk(ctx context.Context, access ask.Access) *OwnDisk {
 	if err != nil {
 		return nil
 	}
-	return &OwnDisk{MemberID: status.Header.GetMemberId(), Dir: node.DataDir, Free: int64(free), InUse: status.DbSizeInUse}
+	return &OwnDisk{MemberID: status.Header.GetMemberId(), Dir: node.DataDir, Free: free, InUse: status.DbSizeInUse}
 }

@@ -2,6 +2,7 @@ package app
 
 import (
 	"cmp"
+	"context"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -27,22 +28,33 @@ func IsRecovery(cmd *cobra.Command) bool {
 	return cmd != nil && (cmd.Annotations[recoversMark] != "" || IsRecovery(cmd.Parent()))
 }
 
-// reserveFor returns the reserve that the writers of a command keep, or nil.
-func (a *App) reserveFor(cmd *cobra.Command) *freespace.Reserve {
-	if a.Dialect != cli.Native || a.Global.IgnoreSpace {
-		return nil
-	}
-	disks := &etcddisk.Finder{Root: a.Machine, NodeDirs: func() (data, wal string) {
+func (a *App) etcdDisks() *etcddisk.Finder {
+	return &etcddisk.Finder{Root: a.Machine, NodeDirs: func() (data, wal string) {
 		node := a.Global.Node() // whatever cluster is selected
 		return a.Machine.Path(node.DataDir), a.Machine.Path(cmp.Or(node.WALDir, node.DataDir))
 	}}
-	r := &freespace.Reserve{IsUsedByEtcd: disks.IsUsed}
+}
+
+// FreeForEtcd returns how many bytes the etcd that runs in a data directory can still write.
+func (a *App) FreeForEtcd(dir string) (int64, error) {
+	return freespace.Of(dir, a.etcdDisks().EtcdOn(dir))
+}
+
+// withRoom returns a context with the rules for the room that the writers of a command may take.
+func (a *App) withRoom(ctx context.Context, cmd *cobra.Command) context.Context {
+	if a.Dialect != cli.Native {
+		return freespace.WithoutEstimates(ctx)
+	}
+	if a.Global.IgnoreSpace {
+		return ctx
+	}
+	r := &freespace.Reserve{EtcdOn: a.etcdDisks().EtcdOn}
 	if IsRecovery(cmd) {
 		r.Warn = func(e *freespace.ReserveError) {
 			a.Warn("%v; continuing, because this is a recovery. Free space on that disk soon, or etcd may stop", e)
 		}
 	}
-	return r
+	return freespace.WithReserve(ctx, r)
 }
 
 // offerIgnoreSpace adds the override to the next step of a write that the reserve has stopped.

@@ -7,6 +7,7 @@
 package dirfd
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -63,6 +64,17 @@ func checkName(name string) error {
 		return errName
 	}
 	return nil
+}
+
+// Shorten returns a name to which this many bytes can be added. If the name is too long for that, its end is replaced by a
+// hash.
+func Shorten(name string, added int) string {
+	const longest, hashBytes = 255, 8
+	if len(name)+added <= longest {
+		return name
+	}
+	hash := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("%s%x", strings.ToValidUTF8(name[:longest-added-2*hashBytes], ""), hash[:hashBytes])
 }
 
 // Follow is OpenDir, but follows a symbolic link if no other user can have put it there:

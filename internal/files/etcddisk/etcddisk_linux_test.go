@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/scratch"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
@@ -27,7 +28,7 @@ func must(t *testing.T, err error) {
 }
 
 func isUsed(root machine.Root, dir, data, wal string) bool {
-	return (&Finder{Root: root, NodeDirs: func() (string, string) { return data, wal }}).IsUsed(dir)
+	return (&Finder{Root: root, NodeDirs: func() (string, string) { return data, wal }}).EtcdOn(dir) != freespace.Nobody
 }
 
 // inContainer returns a machine that shows the locks of a process, but no process. Unlike /proc/locks, the files of a

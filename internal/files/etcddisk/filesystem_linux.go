@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/machine"
 )
 
@@ -17,12 +18,13 @@ func filesystemOf(path string, mounts []machine.Mount) filesystem {
 	if unix.Stat(path, &file) != nil || unix.Statfs(path, &st) != nil {
 		return filesystem{}
 	}
-	kind, block, device := uint32(st.Type), int64(st.Bsize), uint64(file.Dev) // the types differ between architectures
+	kind, space, device := uint32(st.Type), freespace.FromStatfs(&st), uint64(file.Dev) // the types differ between architectures
 	f := filesystem{
 		devices: []string{fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device))},
 		isView:  kind == unix.OVERLAYFS_SUPER_MAGIC || kind == unix.BTRFS_SUPER_MAGIC,
-		total:   int64(st.Blocks) * block, free: int64(st.Bavail) * block,
+		total:   space.Total, free: space.Free,
 	}
+	f.devices = append(f.devices, poolOf(f.devices[0], mounts)...)
 	isOfOtherProcess := strings.Contains(path, "/fd/") && !strings.HasPrefix(path, "/proc/self/") // it may have other mounts
 	if abs, err := filepath.Abs(path); err == nil && f.isView && !isOfOtherProcess {
 		resolved, _ := filepath.EvalSymlinks(abs) // "" is on no mount

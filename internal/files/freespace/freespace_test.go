@@ -11,10 +11,10 @@ import (
 
 func TestAFolderHasRoomAndOneThatIsNotThereHasNone(t *testing.T) {
 	dir := t.TempDir()
-	if free, err := freespace.Of(dir); err != nil || free == 0 {
+	if free, err := freespace.Of(dir, freespace.Ordinary); err != nil || free == 0 {
 		t.Errorf("%d bytes, %v; want some", free, err)
 	}
-	if free, err := freespace.Of(filepath.Join(dir, "none")); err == nil || free != 0 {
+	if free, err := freespace.Of(filepath.Join(dir, "none"), freespace.Ordinary); err == nil || free != 0 {
 		t.Errorf("where there is no directory: %d bytes, %v; want an error", free, err)
 	}
 }

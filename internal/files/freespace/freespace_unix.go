@@ -4,14 +4,14 @@ package freespace
 
 import "golang.org/x/sys/unix"
 
-// Of returns how many bytes an unprivileged user can still write below dir.
-func Of(dir string) (uint64, error) {
+func stat(dir string) (Space, error) {
 	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, err
-	}
-	return uint64(st.Bavail) * uint64(st.Bsize), nil // the types differ between systems
+	err := unix.Statfs(dir, &st)
+	return FromStatfs(&st), err
 }
+
+// bytesOf does not overflow for a filesystem that claims to be endless, as some on top of a bucket do.
+func bytesOf(blocks, size uint64) int64 { return int64(min(blocks, 1<<61/max(size, 1)) * size) }
 
 // LacksInodes reports whether the filesystem of dir has room for fewer new files than are needed. One without a limit,
 // such as Btrfs, reports a total of 0.

@@ -2,15 +2,14 @@ package freespace
 
 import "golang.org/x/sys/windows"
 
-// Of returns how many bytes this user can still write below dir.
-func Of(dir string) (uint64, error) {
+func stat(dir string) (Space, error) {
 	path, err := windows.UTF16PtrFromString(dir)
 	if err != nil {
-		return 0, err
+		return Space{}, err
 	}
-	var free uint64
-	err = windows.GetDiskFreeSpaceEx(path, &free, nil, nil)
-	return free, err
+	var free, total uint64
+	err = windows.GetDiskFreeSpaceEx(path, &free, &total, nil)
+	return Space{Total: int64(total), Free: int64(free)}, err
 }
 
 // LacksInodes returns false, because Windows has no such limit.

@@ -22,8 +22,8 @@ const (
 // Reserve keeps ReserveBytes free on the disks of running etcds. It travels in the context of a command, so that each
 // writer finds it.
 type Reserve struct {
-	// IsUsedByEtcd reports whether a running etcd uses the filesystem of a directory. It is called only if space is short.
-	IsUsedByEtcd func(dir string) bool
+	// EtcdOn returns the user of the running etcd that uses the filesystem of a directory. It is called only if space is short.
+	EtcdOn func(dir string) User
 	// Warn, if set, replaces all refusals, and is called for the first one.
 	Warn func(*ReserveError)
 
@@ -37,11 +37,21 @@ func WithReserve(ctx context.Context, r *Reserve) context.Context {
 	return context.WithValue(ctx, reserveKey{}, r)
 }
 
-// ReserveError means that a write would take the space that a running etcd needs. It is an ErrTooLittle.
+// ReserveError means that a write would take the space that a running etcd needs, or a backup that of root. It is an
+// ErrTooLittle.
 type ReserveError struct {
 	Dir        string
 	Free, Need int64 // bytes, as they are without the unfinished files
 	IsPartial  bool  // Need is only the part that has been seen
+	IsForRoot  bool  // the write would take root's blocks, which are no part of Free
+}
+
+// Spare returns the bytes that the write may take. They are negative if the reserve is not complete.
+func (e *ReserveError) Spare() int64 {
+	if e.IsForRoot {
+		return e.Free
+	}
+	return e.Free - ReserveBytes
 }
 
 func (e *ReserveError) Error() string {
@@ -49,8 +59,11 @@ func (e *ReserveError) Error() string {
 	if e.IsPartial {
 		need = "at least " + need
 	}
-	return fmt.Sprintf("%v: %s has %s free, the command needs %s, and %s (%d MB) must stay free for the etcd that runs on this disk",
-		ErrTooLittle, e.Dir, output.Bytes(e.Free), need, output.Bytes(ReserveBytes), ReserveBytes/1_000_000)
+	kept := fmt.Sprintf("%s (%d MB) must stay free for the etcd that runs on this disk", output.Bytes(ReserveBytes), ReserveBytes/1_000_000)
+	if e.IsForRoot {
+		kept = "the blocks that are reserved for root must stay free for a recovery"
+	}
+	return fmt.Sprintf("%v: %s has %s free, the command needs %s, and %s", ErrTooLittle, e.Dir, output.Bytes(e.Free), need, kept)
 }
 
 func (e *ReserveError) Unwrap() error { return ErrTooLittle }
@@ -65,16 +78,17 @@ func Keep(ctx context.Context, dir string, need int64) error {
 
 // Meter keeps the reserve while something of unknown size is written to a directory, in one file or in many. It is for one goroutine.
 type Meter struct {
-	reserve *Reserve // nil if there is none
-	dir     string
-	written int64
-	allowed int64 // the next look at the disk comes when written exceeds this
+	reserve  *Reserve // nil if there is none
+	isBackup bool
+	dir      string
+	written  int64
+	allowed  int64 // the next look at the disk comes when written exceeds this
 }
 
 // NewMeter returns a meter that always permits the first MiB, unless Expect is called.
 func NewMeter(ctx context.Context, dir string) *Meter {
 	r, _ := ctx.Value(reserveKey{}).(*Reserve)
-	return &Meter{reserve: r, dir: dir, allowed: step}
+	return &Meter{reserve: r, isBackup: ctx.Value(backupKey{}) != nil, dir: dir, allowed: step}
 }
 
 // Expect looks at the disk now, and returns a *ReserveError unless this many bytes fit. 0 stands for an unknown size.
@@ -107,17 +121,27 @@ func (m *Meter) look(size int64, isPartial bool) (spare int64, _ error) {
 	if m.reserve == nil {
 		return step, nil
 	}
-	free, err := Of(m.dir)
+	space, err := measure(m.dir)
 	if err != nil {
 		return step, nil //nolint:nilerr // the write reports an unusable directory
 	}
-	if spare := int64(free) - size - ReserveBytes; spare >= 0 {
+	if spare := space.Free - size - ReserveBytes; spare >= 0 {
 		return spare, nil
 	}
-	if !m.reserve.IsUsedByEtcd(m.dir) {
+	var refusal *ReserveError // of the limit that is reached first
+	if etcd := m.reserve.EtcdOn(m.dir); etcd != Nobody {
+		refusal = &ReserveError{Free: space.For(etcd)}
+	}
+	if m.isBackup && space.OnlyRoot > 0 && (refusal == nil || space.Free < refusal.Spare()) {
+		refusal = &ReserveError{Free: space.Free, IsForRoot: true}
+	}
+	if refusal == nil {
 		return step, nil
 	}
-	refusal := &ReserveError{Dir: shown(m.dir), Free: int64(free) + m.written, Need: m.written + size, IsPartial: isPartial}
+	if spare := refusal.Spare() - size; spare >= 0 {
+		return spare, nil
+	}
+	refusal.Dir, refusal.Free, refusal.Need, refusal.IsPartial = shown(m.dir), refusal.Free+m.written, m.written+size, isPartial
 	if m.reserve.Warn == nil {
 		return 0, hint.With(refusal, "free space on that disk, or write to another disk")
 	}

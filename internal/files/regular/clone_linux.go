@@ -21,7 +21,7 @@ func Clone(f *os.File) (*os.File, error) {
 		return nil, err
 	}
 	dir := filepath.Dir(f.Name())
-	if free, err := freespace.Of(dir); err != nil || free < 2*uint64(info.Size()) {
+	if free, err := freespace.Of(dir, freespace.Ordinary); err != nil || free < 2*info.Size() {
 		return nil, errors.Join(err, fmt.Errorf("copy %s: not enough free space", f.Name()))
 	}
 	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600)

@@ -146,7 +146,8 @@ func (f *Folder) make(marker string) (err error) {
 }
 
 // checkOwn returns an error if another user has replaced the new folder. The owner of a
-// new file in it must also own the folder.
+// new file in it must also own the folder. Its mode proves nothing on a share that
+// gives all files a fixed one.
 func (f *Folder) checkOwn(file *os.File) error {
 	dir, err := f.dir.Stat()
 	if err != nil {
@@ -156,7 +157,8 @@ func (f *Folder) checkOwn(file *os.File) error {
 	if err != nil {
 		return err
 	}
-	if dir.UID != made.UID || dir.Mode.Perm()&^private != 0 {
+	hasFixedModes := made.Mode.Perm()&^0o600 != 0
+	if dir.UID != made.UID || (dir.Mode.Perm()&^private != 0 && !hasFixedModes) {
 		return fmt.Errorf("%w: %s was replaced while it was being created", ErrUnsafe, f.Path())
 	}
 	return nil

@@ -33,7 +33,7 @@ func Create(path string) (*File, error) {
 	id := make([]byte, 8)
 	_, _ = rand.Read(id) // never fails, by its contract
 	f := &File{dir: dir, name: filepath.Base(path)}
-	f.temp = "." + f.name + "." + hex.EncodeToString(id)
+	f.temp = "." + dirfd.Shorten(f.name, 2+2*len(id)) + "." + hex.EncodeToString(id)
 	if err := f.checkReplaceable(); err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}

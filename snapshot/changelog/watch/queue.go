@@ -142,8 +142,8 @@ type queueFile struct {
 // of the spool, or of etcd.
 func newQueueFile(ctx context.Context, dir string, limit int64) (*queueFile, error) {
 	f := &queueFile{dir: dir, limit: limit}
-	if free, err := freespace.Of(dir); err == nil {
-		f.limit = min(limit, int64(free/4))
+	if free, err := freespace.Of(dir, freespace.Ordinary); err == nil {
+		f.limit = min(limit, free/4)
 	}
 	var err error
 	f.cipher, err = newCipher([]byte(rand.Text()))

@@ -70,9 +70,9 @@ func (d *Disk) Environ() []string {
 // Free returns the free bytes.
 func (d *Disk) Free() int64 {
 	d.t.Helper()
-	free, err := freespace.Of(d.Dir)
+	free, err := freespace.Of(d.Dir, freespace.Ordinary)
 	d.must(err)
-	return int64(free)
+	return free
 }
 
 // Leave resizes the disk so that this many bytes are free.
