@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/test/support/clitest"
+	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/s3test"
 	"github.com/etcdkit/etcdkit/test/support/tempdir"
 )
@@ -67,6 +68,21 @@ func TestPruningNeedsNoFolderForState(t *testing.T) {
 	run("mkdir repo; mkdir -m 500 .local")
 	if out := run("for i in 1 2 3; do etcdkit put a $i --no-journal >/dev/null; etcdkit snapshot save repo/ --keep-last 1 --quiet; done; ls repo/*/*.db"); strings.Count(out, "\n") != 1 {
 		t.Errorf("want one backup and no message:\n%s", out)
+	}
+}
+
+func TestASaveWorksWhereverUpstreamsDoes(t *testing.T) {
+	t.Parallel()
+	need.Program(t, "flock")
+	_, run := asUser(t, "LONG="+strings.Repeat("é", 123)+"x.db") // the longest name to which upstream can add .part
+	for _, line := range []string{
+		"mkdir -m 300 d && etcdkit snapshot save d/a.db && etcdkit snapshot save d/a.db && etcdkit snapshot verify d/a.db",
+		"mkdir d && flock d etcdkit snapshot save d/a.db",
+		"mkdir d && etcdkit snapshot save d/$LONG && etcdkit snapshot save d/$LONG && etcdkit snapshot verify d/$LONG",
+	} {
+		if left := run("(" + line + ") >log 2>&1 || cat log; chmod 700 d; ls -A d | grep -v -e 'db$' -e 'json$' || true; rm -r d"); left != "" {
+			t.Errorf("%s:\n%s", line, left)
+		}
 	}
 }
 

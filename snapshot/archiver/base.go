@@ -241,7 +241,8 @@ type databaseCopy struct {
 // create begins a new copy of a database with this size.
 func (c *databaseCopy) create(ctx context.Context, size int64) io.Writer {
 	c.close()
-	if c.err = freespace.Require(freespace.ForBackup(ctx), c.dir, size, "--spool"); c.err == nil {
+	ctx = freespace.ForBackup(ctx)
+	if c.err = freespace.Require(ctx, c.dir, size, "--spool"); c.err == nil {
 		c.file, c.err = scratch.NewFile(ctx, c.dir, "etcdkit-base-")
 	}
 	return c

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/test/support/baddisk"
 	"github.com/etcdkit/etcdkit/test/support/need"
 	"github.com/etcdkit/etcdkit/test/support/snapshottest"
 )
@@ -52,6 +53,25 @@ func TestADatabaseThatIsOnlyReadNeedsNoRoomForAWAL(t *testing.T) {
 	if snapshottest.ContentOf(t, opts.DataDir) == "" {
 		t.Error("the database is empty")
 	}
+}
+
+// On ext4, the second file of the WAL takes all that is left before it fails.
+func TestARestoreNeedsRoomForOneFileOfTheWAL(t *testing.T) {
+	t.Parallel()
+	disk := baddisk.New(t, 100).Dir
+	snapshottest.Restore(t, snapshottest.Kubernetes(), snapshottest.Single(disk))
+	if entries, err := os.ReadDir(disk + "/member/wal"); err != nil || len(entries) != 1 {
+		t.Errorf("the WAL has %v, %v; want one file", entries, err)
+	}
+}
+
+func TestARestoreNeedsNoModes(t *testing.T) {
+	t.Parallel()
+	opts := snapshottest.Single(t.TempDir())
+	fail(t, baddisk.Denying(t, func() error {
+		_, err := restore.Run(t.Context(), snapshottest.Source(snapshottest.Kubernetes()), opts)
+		return err
+	}, unix.SYS_FCHMODAT, unix.SYS_FCHMOD))
 }
 
 // The disk becomes full at each file and folder that a restore creates, one after the other.

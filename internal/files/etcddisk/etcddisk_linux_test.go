@@ -101,6 +101,41 @@ func TestTheLocksOfOtherProgramsAreNoEtcd(t *testing.T) {
 	}
 }
 
+func TestOnlyTheRootOfTheMachineCountsAsRoot(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		uid, uidMap string
+		want        freespace.User
+	}{
+		{"0", "         0          0 4294967295\n", freespace.Root},
+		{"998", "         0          0 4294967295\n", freespace.Ordinary},
+		{"0", "         0       1000          1\n", freespace.Ordinary},
+	} {
+		root := fstest.MapFS{
+			"proc/7/status":  {Data: []byte("Name:\tetcd\nUid:" + strings.Repeat("\t"+tc.uid, 4) + "\nGid:\t0\t0\t0\t0\n")},
+			"proc/7/uid_map": {Data: []byte(tc.uidMap)},
+		}
+		if got := userOf(machine.ProcessOf(root, 7)); got != tc.want {
+			t.Errorf("%+v: got %d", tc, got)
+		}
+	}
+}
+
+func TestTheDatasetsOfAPoolShareItsSpace(t *testing.T) {
+	t.Parallel()
+	mounts := machine.Self(fstest.MapFS{"proc/self/mountinfo": {Data: []byte(`30 1 0:40 / /tank rw - zfs tank rw,xattr
+31 1 0:41 / /var/lib/etcd rw - zfs tank/k8s/etcd rw,xattr
+32 1 0:42 / /backups rw - zfs tank/backups rw,xattr
+33 1 0:43 / /other rw - zfs tank2/backups rw,xattr
+34 1 0:44 / /tmp rw - tmpfs tank rw
+`)}}).Mounts()
+	for device, want := range map[string]string{"0:42": "0:40 0:41", "0:43": "", "0:44": ""} {
+		if got := strings.Join(poolOf(device, mounts), " "); got != want {
+			t.Errorf("%s: got %q, want %q", device, got, want)
+		}
+	}
+}
+
 func FuzzWholeFileLocks(f *testing.F) {
 	f.Add("1: OFDLCK ADVISORY  WRITE -1 fe:01:1234 0 EOF\n1: -> OFDLCK ADVISORY  WRITE -1 fe:01:1235 0 EOF\n")
 	f.Fuzz(func(t *testing.T, text string) {

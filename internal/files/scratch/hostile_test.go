@@ -131,3 +131,16 @@ func TestAFolderThatIsReplacedWhileInUse(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAnOpenFolderCountsAsOursOnlyOnAShareWithFixedModes(t *testing.T) {
+	f, err := kind.New(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Remove() }()
+	for ofNewFile, want := range map[fs.FileMode]error{0o600: ErrUnsafe, 0o777: nil} {
+		if err := errors.Join(os.Chmod(f.Path(), 0o777), f.lock.Chmod(ofNewFile), f.checkOwn(f.lock.File)); !errors.Is(err, want) {
+			t.Errorf("a new file has mode %o: got %v, want %v", ofNewFile, err, want)
+		}
+	}
+}

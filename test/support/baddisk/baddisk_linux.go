@@ -1,5 +1,5 @@
 // Package baddisk creates a filesystem on a disk that fails on request: the kernel
-// answers reads and writes with EIO, as for a broken disk. It can also fail one sync of a program.
+// answers reads and writes with EIO, as for a broken disk. It can also fail one sync of a program, or deny system calls.
 package baddisk
 
 import (

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/machine"
+	"github.com/etcdkit/etcdkit/test/support/baddisk"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 	"github.com/etcdkit/etcdkit/test/support/machinetest"
 	"github.com/etcdkit/etcdkit/test/support/need"
@@ -40,6 +41,17 @@ func WithEtcd(t testing.TB) (*Disk, *etcdtest.Server) {
 	servers.Start()
 	d.AwaitNextWAL(m)
 	return d, m
+}
+
+// OnlyForRoot returns a directory on an ext4 with this many free bytes for every user, and about 300 MB more for root.
+func OnlyForRoot(t *testing.T, free int64) string {
+	t.Helper()
+	d := &Disk{Dir: baddisk.New(t, 5800).Dir, t: t}
+	filler, err := os.Create(filepath.Join(d.Dir, "filler"))
+	d.must(err)
+	defer filler.Close()
+	d.must(unix.Fallocate(int(filler.Fd()), 0, 0, d.Free()-free))
+	return d.Dir
 }
 
 // AwaitNextWAL waits until a member has allocated the file that follows its current WAL file.
