@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/snapshot/internal/stream"
 )
 
@@ -21,7 +22,7 @@ func (o SaveOptions) staged(ctx context.Context, src io.Reader, put func(context
 	}
 	file := &stream.Copy{Dir: o.Stage, Flag: "--stage"}
 	defer file.Remove()
-	if err := file.Fill(ctx, src); err != nil {
+	if err := file.Fill(freespace.ForBackup(ctx), src); err != nil {
 		return fmt.Errorf("write temporary copy in %s: %w", o.Stage, err)
 	}
 	return put(ctx, o.limited(ctx, io.NewSectionReader(file.File, 0, file.Size)))
