@@ -118,7 +118,10 @@ func (m *newMember) writeLog(t *stagedDir, cl *membership.RaftCluster, r *Restor
 	if err != nil {
 		return fmt.Errorf("create the write-ahead log: %w", err)
 	}
-	defer func() { err = errors.Join(err, w.Close(), removeNextFile(t.stagedWAL())) }()
+	defer func() {
+		err = errors.Join(err, w.Close())
+		_ = os.Remove(filepath.Join(t.stagedWAL(), "0.tmp")) // the next file remains only if it did not fit
+	}()
 	if err := w.Save(&raftpb.HardState{Term: &term, Vote: &voters[0], Commit: &commit}, entries); err != nil {
 		return fmt.Errorf("write the write-ahead log: %w", err)
 	}
@@ -136,9 +139,6 @@ func removePublicAccess(dir string) {
 		_ = os.Chmod(filepath.Join(dir, e.Name()), 0o600) // a share may have fixed modes, and these files hold only the members
 	}
 }
-
-// removeNextFile removes what a closed WAL has left of its next file if that did not fit.
-func removeNextFile(dir string) error { return os.RemoveAll(filepath.Join(dir, "0.tmp")) }
 
 // joinEntries returns a log entry that adds each member of cl, and the IDs of
 // these members.
