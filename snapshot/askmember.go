@@ -43,12 +43,16 @@ func (c *candidate) askAbout(ctx context.Context, from store.Store, key string, 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	oldest, newest, err := readChanges(ctx, from, key, b.LatestRevision())
-	if err != nil {
+	if err != nil || len(newest) == 0 {
 		return unproven, ""
 	}
-	if len(newest) == 0 {
-		return unproven, ""
-	}
+	return c.askAboutChanges(ctx, newest, oldest)
+}
+
+// askAboutChanges asks for the first change at its revision. If that is compacted, it compares all with the current keys.
+func (c *candidate) askAboutChanges(ctx context.Context, newest, oldest []*mvccpb.KeyValue) (relation, string) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	last := newest[0]
 	resp, err := c.client.Get(ctx, string(last.Key), clientv3.WithRev(last.ModRevision), clientv3.WithSerializable())
 	switch {
@@ -109,12 +113,14 @@ func readableChanges(head []byte, latest int64) (all []*mvccpb.KeyValue) {
 	slices.SortStableFunc(records, func(a, b mvccdb.Record) int { return cmp.Or(byRevision(a, b), cmp.Compare(b.Rev.Sub, a.Rev.Sub)) })
 	for _, r := range slices.CompactFunc(records, func(a, b mvccdb.Record) bool { return byRevision(a, b) == 0 }) {
 		if !r.Tombstone {
-			all = append(all, &mvccpb.KeyValue{
-				Key: r.Key, Value: r.Value, CreateRevision: r.CreateRevision, ModRevision: r.ModRevision, Version: r.Version, Lease: r.Lease,
-			})
+			all = append(all, changeOf(r))
 		}
 	}
 	return all
+}
+
+func changeOf(r mvccdb.Record) *mvccpb.KeyValue {
+	return &mvccpb.KeyValue{Key: r.Key, Value: r.Value, CreateRevision: r.CreateRevision, ModRevision: r.ModRevision, Version: r.Version, Lease: r.Lease}
 }
 
 // compareNow reads the current state of keys from the member in one transaction, and

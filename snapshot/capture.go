@@ -32,6 +32,8 @@ type sink struct {
 	begin func(ctx context.Context, c *candidate, m *repository.Manifest)
 	// stored, if set, is called after put and before the member is asked for its revision.
 	stored func(ctx context.Context, c *candidate, m *repository.Manifest)
+	// finish, if set, is called last, while the member can still be asked.
+	finish func(ctx context.Context, c *candidate, saved *Saved) error
 	// skip, if set, returns the manifest of an existing backup that makes a new one
 	// unnecessary, or nil.
 	skip func(c *candidate) *repository.Manifest
@@ -77,7 +79,10 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 			saved.zeroed = c.zeroed
 			saved.judgeZeros(nil)
 			saved.warn(c)
-			return saved, nil
+			if put.finish != nil {
+				err = put.finish(ctx, c, saved)
+			}
+			return saved, err
 		}
 		broken, ok := errors.AsType[*MemberError](err)
 		if !ok || ctx.Err() != nil || errors.Is(err, ErrTooLong) || (put.again != nil && !put.again()) {

@@ -305,17 +305,12 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 	earlier, own := b.Facts(), (&repository.Backup{Manifest: *m}).Facts()
 	// A faster run may have stored a newer snapshot in the meantime. The revision of the
 	// cluster after this snapshot is therefore what counts. Only a member with quorum knows it.
-	reached := max(m.Revision, m.RevisionAfter)
+	reached, otherLog := max(m.Revision, m.RevisionAfter), s.otherLogThan(b)
 	switch {
 	case m.Quorum && reached < b.EarliestRevision() && (s.after.index > 0 || !s.arrivedMeanwhile(b)):
 		return another, fmt.Sprintf("the revision of the cluster decreased: it was at least %d, and is now at most %d", b.EarliestRevision(), reached)
-	case timeline.RaftLogIsShorter(earlier, own):
-		return another, fmt.Sprintf("the raft log of the cluster is too short for its revision: entry %d created revision %d, but entry %d had created revision %d",
-			m.AppliedIndex, m.Revision, b.AppliedIndex, b.Revision)
-	case s.after.index > 0 && s.after.index < b.AppliedIndex:
-		return another, fmt.Sprintf("the raft index of the cluster decreased from %d to %d", b.AppliedIndex, s.after.index)
-	case s.after.term > 0 && s.after.term < b.RaftTerm:
-		return another, fmt.Sprintf("the raft term of the cluster decreased from %d to %d", b.RaftTerm, s.after.term)
+	case otherLog != "":
+		return another, otherLog
 	case slices.ContainsFunc(s.apart, func(lineage string) bool { return lineage == b.Lineage || slices.Contains(b.Joined, lineage) }):
 		return another, "the cluster lacks changes that were archived"
 	case m.SnapshotSHA256 != "" && m.SnapshotSHA256 == b.SnapshotSHA256:
@@ -332,6 +327,20 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 		return same, ""
 	}
 	return found, why
+}
+
+// otherLogThan says why the raft log of the cluster cannot continue that of a backup, or returns "".
+func (s *Saved) otherLogThan(b *repository.Backup) string {
+	switch m := s.Manifest; {
+	case timeline.RaftLogIsShorter(b.Facts(), m.Facts()):
+		return fmt.Sprintf("the raft log of the cluster is too short for its revision: entry %d created revision %d, but entry %d had created revision %d",
+			m.AppliedIndex, m.Revision, b.AppliedIndex, b.Revision)
+	case s.after.index > 0 && s.after.index < b.AppliedIndex:
+		return fmt.Sprintf("the raft index of the cluster decreased from %d to %d", b.AppliedIndex, s.after.index)
+	case s.after.term > 0 && s.after.term < b.RaftTerm:
+		return fmt.Sprintf("the raft term of the cluster decreased from %d to %d", b.RaftTerm, s.after.term)
+	}
+	return ""
 }
 
 // arrivedMeanwhile reports whether a backup was stored during this save.

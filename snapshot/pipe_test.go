@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"aead.dev/minisign"
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
@@ -34,12 +35,13 @@ func TestAPipeIsNotAcceptedAsAFile(t *testing.T) {
 	if err := errors.Join(err, os.Remove(path("replaced.db")), unix.Mkfifo(path("replaced.db"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
+	trusting := repository.Signing{Trust: []minisign.PublicKey{{}}} // otherwise, a file that is no manifest is ignored
 	for name, read := range map[string]func() error{
 		"verify":     func() error { _, err := verify.File(t.Context(), path("pipe.db"), verify.Options{}); return err },
-		"a manifest": func() error { _, err := repository.ManifestOf(path("file.db")); return err },
+		"a manifest": func() error { _, err := trusting.ManifestOf(path("file.db")); return err },
 		"decode":     func() error { return new(stream.Copy).Use(path("pipe.db")) },
 		"examine":    func() error { return new(Saved).examine(t.Context(), path("pipe.db")) },
-		"replace":    func() error { _, err := describeFile(t.Context(), path("pipe.db"), nil, ""); return err },
+		"replace":    func() error { return (&oldFile{name: path("pipe.db")}).describe(t.Context(), "") },
 		"a source": func() error {
 			_, err := replaced.Open(t.Context(), "replaced.db", repository.OpenOptions{})
 			return err

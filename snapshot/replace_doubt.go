@@ -1,18 +1,28 @@
 package snapshot
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
 )
 
-// EmptiedSuffix ends the name of a snapshot that is stored beside the file, because it may lack data that the file has.
-const EmptiedSuffix = ".emptied"
+// The endings of a snapshot that is stored beside the file.
+const (
+	emptiedSuffix = ".emptied"  // it may lack data that the file has
+	lastSuffix    = ".emptied2" // and that the first such snapshot has; this file gets no check, so that no snapshot is dropped
+	corruptSuffix = ".corrupt"  // it may have wrong data
+)
 
 // doubt says why a snapshot must not replace a file. In its text, "it" is the file.
 type doubt struct {
@@ -28,14 +38,6 @@ const (
 	ofAge                           // the member is behind, or another save was faster
 	ofDamage                        // the file cannot be compared
 )
-
-// doubtAboutFile explains an error of describeFile.
-func doubtAboutFile(err error) *doubt {
-	if errors.Is(err, errOtherMembers) {
-		return &doubt{ofOtherCluster, err.Error()}
-	}
-	return &doubt{ofDamage, "it is damaged or differs from its manifest, so it cannot be compared with the new snapshot"}
-}
 
 // explain returns the error of the save.
 func (d *doubt) explain(name string) error {
@@ -55,59 +57,104 @@ func (d *doubt) explain(name string) error {
 	}
 }
 
-// keysLostIn returns the keys of the file that a new snapshot lacks, or nil. A later snapshot beside the file shows that
-// they were lost before, so that other keys do not end the alert.
-func (f *oldFile) keysLostIn(m *repository.Manifest) *timeline.Wipe {
-	if f.backup == nil || f.backup.Corrupt {
-		return nil
+// chooseFile returns the file that the new snapshot replaces, and sets Doubt if that is not name.
+func (s *Saved) chooseFile(ctx context.Context, c *candidate, name string) (*oldFile, error) {
+	names := []string{name, name + emptiedSuffix, name + lastSuffix}
+	s.Doubt = nil
+	for i, next := range names[1:] {
+		f, err := identify(names[i])
+		if err == nil && f.info != nil {
+			err = f.describe(ctx, s.Manifest.ClusterID)
+		}
+		switch {
+		case i > 0 && errors.Is(err, ErrOverwrite): // the snapshot must not be dropped for that
+			continue
+		case err != nil || f.info == nil:
+			return f, err
+		case s.Manifest.Corrupt && (f.content == nil || !f.content.Corrupt):
+			s.Doubt = cmp.Or(s.Doubt, fmt.Errorf("%s was not replaced: %w", name, s.Judge(true)))
+			return &oldFile{name: name + corruptSuffix}, nil
+		}
+		beside, err := os.Stat(next)
+		if d := f.findDoubt(ctx, c, s, err == nil && beside.ModTime().After(f.info.ModTime())); d != nil {
+			s.Doubt = cmp.Or(s.Doubt, d.explain(name))
+			continue
+		}
+		if f.hasBetterValues(s) {
+			destroyed, _ := errors.AsType[*repository.DestroyedError](s.CheckValues())
+			s.Doubt = cmp.Or(s.Doubt, hint.With(fmt.Errorf("%s was not replaced: %w", name, destroyed), "%s", destroyed.Advice(name)))
+			return &oldFile{name: name + corruptSuffix}, nil
+		}
+		return f, nil
 	}
-	beside, _ := repository.ManifestOf(f.name + EmptiedSuffix) // without one, only the two snapshots count
-	wasLost := beside != nil && beside.ClusterID == m.ClusterID && beside.CreatedAt.After(f.backup.CreatedAt)
-	return m.Facts().WipeAfter(f.backup.Facts(), wasLost)
+	s.Doubt = fmt.Errorf("%w; %s was not replaced either, so the new snapshot is in %s, which the next such save replaces without a check", s.Doubt, names[1], names[2])
+	return &oldFile{name: names[2]}, nil
 }
 
-// findDoubt compares the whole snapshot with the file. It returns nil if it may replace the file.
-func (f *oldFile) findDoubt(saved *Saved) *doubt {
-	if f.backup == nil {
-		return f.doubt
+// findDoubt compares the new snapshot with that in the file, and returns nil if it may replace the file. wasLost means
+// that a later snapshot was doubtful, so that other keys do not end the alert.
+func (f *oldFile) findDoubt(ctx context.Context, c *candidate, s *Saved, wasLost bool) *doubt {
+	m, old := s.Manifest, f.content
+	switch {
+	case old == nil:
+		return &doubt{ofDamage, "it is damaged or differs from its manifest, so it cannot be compared with the new snapshot"}
+	case old.ClusterID != m.ClusterID: // only the manifest of an encrypted file says that
+		return &doubt{ofOtherCluster, fmt.Sprintf("it is a snapshot of cluster %s, but the new snapshot is from cluster %s", old.ClusterID, m.ClusterID)}
 	}
-	if lost := f.keysLostIn(saved.Manifest); lost != nil {
+	if reached := max(m.RevisionBefore, m.Revision); old.EarliestRevision() > reached {
+		d := &doubt{ofLoss, fmt.Sprintf("it has revision %d, but %s only has revision %d", old.EarliestRevision(), m.Endpoint, reached)}
+		if !m.Quorum || old.CreatedAt.After(m.CreatedAt) {
+			d.kind = ofAge
+		}
+		return d
+	}
+	if lost := m.Facts().WipeAfter(old.Facts(), wasLost); lost != nil && !old.Corrupt {
 		return &doubt{ofLoss, "most of the oldest keys have vanished, and " + repository.DescribeKeysLeft(lost)}
 	}
-	found, why := saved.relationTo(f.backup, map[string]answer{f.backup.Name: f.asked})
-	if found != another {
+	found, why := f.compareHistory(ctx, c, s)
+	switch {
+	case found != another:
 		return nil
+	case old.Encrypted() && !m.Facts().IsRestoredSince(old.Facts()):
+		return &doubt{ofLoss, "it has a different history with the same cluster ID: " + why}
 	}
-	d := &doubt{ofLoss, "it has a different history with the same cluster ID: " + why}
-	if saved.Manifest.Facts().IsRestoredSince(f.backup.Facts()) {
-		d.kind = ofOtherCluster
-	}
-	return d
+	return &doubt{ofOtherCluster, "it has a different history: " + why}
 }
 
-// chooseName gives the new snapshot a name beside the file if it must not replace it. A file with that name is replaced without
-// checks, so that no snapshot is dropped.
-func (f *oldFile) chooseName(saved *Saved) {
-	suffix := ""
-	if d := f.findDoubt(saved); d != nil {
-		suffix, saved.Doubt = EmptiedSuffix, d.explain(f.name)
-	} else if f.hasBetterValues(saved) {
-		suffix = CorruptSuffix
+// compareHistory looks for a contradiction between the file and the cluster. A restore begins a new raft log, so that
+// alone is none, unless the file is encrypted. But the restore may have been from an older backup. So the file is then
+// marked to be kept, unless the cluster has its last write.
+func (f *oldFile) compareHistory(ctx context.Context, c *candidate, s *Saved) (relation, string) {
+	old := &repository.Backup{Manifest: *f.content}
+	hasNewLog := s.Manifest.Facts().IsRestoredSince(old.Facts()) || s.otherLogThan(old) != ""
+	if !old.Encrypted() {
+		old.AppliedIndex, old.RaftTerm = 0, 0
 	}
-	if suffix != "" {
-		*f = oldFile{name: f.name + suffix}
-		saved.Manifest.Data = filepath.Base(f.name)
+	var asked answer
+	if !c.replaced {
+		asked.relation, asked.why = c.askAbout(ctx, store.NewFolder(filepath.Dir(f.name)), filepath.Base(f.name), old)
 	}
+	found, why := s.relationTo(old, map[string]answer{old.Name: asked})
+	if found == another || !hasNewLog || old.Encrypted() || old.Revision == 1 {
+		return found, why
+	}
+	found = unproven
+	if last, _ := f.lastWrite(ctx); last != nil && !last.Tombstone && !c.replaced { // what cannot be read proves nothing
+		found, why = c.askAboutChanges(ctx, []*mvccpb.KeyValue{changeOf(*last)}, nil)
+	}
+	if found == unproven {
+		f.keptAs = repository.KeptName(f.name, old.Revision)
+	}
+	return found, why
 }
 
 // hasBetterValues judges the zeros of the new snapshot, and reports whether it has a destroyed value that the file may have intact.
 func (f *oldFile) hasBetterValues(saved *Saved) bool {
-	if f.backup == nil {
-		saved.judgeZeros(nil)
-		return false
+	previous := *f.content
+	previous.Name = ""                           // a file has no place in a repository
+	if f.keptAs != "" && previous.Zeros != nil { // an older backup may have had values that the file no longer has
+		previous.Zeros = &repository.Zeros{Destroyed: previous.Zeros.Destroyed}
 	}
-	previous := f.backup.Manifest
-	previous.Name = "" // a file has no place in a repository
 	saved.judgeZeros(&previous)
 	if saved.Manifest.Zeros == nil {
 		return false

@@ -148,7 +148,8 @@ type Saved struct {
 	Cleaned   []retention.Leftover // leftovers of earlier runs
 	Included  int                  // number of files that were stored with the backup
 	Omitted   []error              // why some files of SaveOptions.Include were not stored
-	Doubt     error                // why SaveFile has kept the file, and has stored the snapshot with EmptiedSuffix
+	Path      string               // the file that SaveFile has written
+	Doubt     error                // why that is not the file that was asked for
 
 	NewRepository     bool // the repository had no backups
 	ForeignRepository bool // it had only backups of other clusters, which this one does not seem to replace

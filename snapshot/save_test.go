@@ -158,7 +158,7 @@ func TestAFileContainsOnlyTheSnapshot(t *testing.T) {
 		t.Errorf("the file: %v", err)
 	}
 	data, o, err := readAll(openFile(t, file, repository.OpenOptions{}))
-	if err != nil || !bytes.Equal(data, raw) || o.Manifest == nil || o.Manifest.Name != saved.Manifest.Name {
+	if err != nil || !bytes.Equal(data, raw) || o.Manifest != nil || saved.Path != file {
 		t.Errorf("open: %v", err)
 	}
 }

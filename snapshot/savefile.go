@@ -18,11 +18,10 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
-// SaveFile writes a snapshot to the file called name, and its manifest to name.json. An
-// existing file is only replaced after the new snapshot was examined. Temporary files that
-// killed runs left behind for the same name are removed first. The snapshot of a corrupt
-// member, or one with a destroyed value, never replaces a better one: its name gets CorruptSuffix,
-// as Manifest.Data shows. Any other doubtful one gets EmptiedSuffix.
+// SaveFile writes a snapshot to the file called name, and only if needsManifest, also name.json. An existing file is
+// replaced after the new snapshot was examined, and compared with its content. If there is a doubt, the new snapshot
+// is stored beside the file, as Saved.Path and Saved.Doubt say. Temporary files that killed runs left behind for the same
+// name are removed first.
 func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*Saved, error) {
 	if opts.Include.isSet() {
 		return nil, errIncludeTarget()
@@ -36,6 +35,11 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 	if err := checkTarget(name); err != nil {
 		return nil, fmt.Errorf("save snapshot: %w", err)
 	}
+	if !opts.Overwrite {
+		if _, err := identify(name); err != nil { // before the download
+			return nil, fmt.Errorf("save snapshot: %w", err)
+		}
+	}
 	cleaned, err := opts.sweepParts(name)
 	if err != nil {
 		return nil, fmt.Errorf("save snapshot: %w", err)
@@ -44,41 +48,103 @@ func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*
 	run, _ := opts.Runs.Start(repository.NewRun(), repository.RunFile{Repository: repository.Absolute(name)})
 	defer run.End()
 	temp := "." + stem(file) + "." + run.ID + partSuffix
-	var old oldFile
-	saved, err := src.capture(ctx, opts, run.ID, sink{stored: old.ask, put: func(ctx context.Context, m *repository.Manifest, r io.Reader, size int64) error {
-		old = oldFile{name: name, overwrite: opts.Overwrite}
-		if old.isBetterThan(m) {
-			old = oldFile{name: name + CorruptSuffix, overwrite: true}
-		}
-		m.Data = filepath.Base(old.name)
-		if err := old.inspect(ctx, m); err != nil {
+	saved, err := src.capture(ctx, opts, run.ID, sink{
+		put: func(ctx context.Context, m *repository.Manifest, r io.Reader, size int64) error {
+			_, err := folder.Put(ctx, temp, r, opts.putOptions(m, size))
 			return err
-		}
-		_, err := folder.Put(ctx, temp, r, opts.putOptions(m, size))
-		return err
-	}})
+		},
+		finish: func(ctx context.Context, c *candidate, saved *Saved) error {
+			return saved.place(ctx, c, name, temp, opts)
+		},
+	})
 	if saved != nil {
 		saved.Cleaned = cleaned
-	}
-	if err == nil && opts.examineFile {
-		err = saved.examine(ctx, folder.Path(temp))
-	}
-	if err == nil {
-		err = withFolderLocked(ctx, filepath.Dir(name), func() error {
-			if err := old.inspectAgain(ctx, saved.Manifest); err != nil {
-				return err
-			}
-			old.chooseName(saved)
-			return publish(ctx, folder, temp, saved.Manifest, opts.Signing)
-		})
 	}
 	if err != nil {
 		ctx, cancel := store.ForCleanUp(ctx, undoTimeout)
 		defer cancel()
 		return saved, errors.Join(err, folder.Delete(ctx, temp))
 	}
-	saved.Notes = old.replaced()
 	return saved, nil
+}
+
+// place examines the temporary file, and gives it its name. It reads the old file before it locks the folder, because that takes long.
+func (s *Saved) place(ctx context.Context, c *candidate, name, temp string, opts SaveOptions) error {
+	folder := store.NewFolder(filepath.Dir(name))
+	if opts.examineFile {
+		if err := s.examine(ctx, folder.Path(temp)); err != nil {
+			return err
+		}
+	}
+	choose := func() (*oldFile, error) {
+		s.judgeZeros(nil)
+		if opts.Overwrite {
+			return &oldFile{name: name}, nil
+		}
+		return s.chooseFile(ctx, c, name)
+	}
+	old, err := choose()
+	if err != nil {
+		return err
+	}
+	return withFolderLocked(ctx, filepath.Dir(name), func() error {
+		if !old.isUnchanged() {
+			if old, err = choose(); err != nil {
+				return err
+			}
+		}
+		s.Path, s.Manifest.Data = old.name, filepath.Base(old.name)
+		return s.replace(ctx, old, temp, opts.Signing, opts.Overwrite || old.name != name)
+	})
+}
+
+// replace puts the temporary file in the place of old. A FILE.json that is not its manifest stays, unless it is in the way.
+func (s *Saved) replace(ctx context.Context, old *oldFile, temp string, signing repository.Signing, mayOverwrite bool) error {
+	m, folder := s.Manifest, store.NewFolder(filepath.Dir(old.name))
+	own, _ := repository.ManifestOf(old.name) // only a file in a repository has an error
+	hasManifest := own != nil
+	if _, err := os.Lstat(old.name + repository.ManifestSuffix); err == nil && !hasManifest && needsManifest(m, signing) && !mayOverwrite {
+		return refuseToReplace(old.name+repository.ManifestSuffix, "it is not the manifest of that snapshot")
+	}
+	switch {
+	case old.keptAs != "":
+		if err := old.keep(folder, hasManifest); err != nil {
+			return err
+		}
+		s.Warnings = append(s.Warnings, fmt.Sprintf("the cluster was restored, and may lack writes that %s had; that snapshot stays as %s until you delete it", old.name, old.keptAs))
+	case old.content != nil && s.Doubt == nil:
+		s.Notes = append(s.Notes, fmt.Sprintf("replaced the snapshot of %s at revision %d", old.content.CreatedAt.UTC().Format(time.RFC3339), old.content.EarliestRevision()))
+	}
+	if !hasManifest && !needsManifest(m, signing) {
+		defer func() { _ = folder.Delete(ctx, asideName(m.Data)) }() // as in publish
+		return folder.Rename(temp, m.Data)
+	}
+	return publish(ctx, folder, temp, m, signing)
+}
+
+// keep gives the file, and its manifest and signature, a name that no file has.
+func (f *oldFile) keep(folder *store.Folder, hasManifest bool) error {
+	for first, n := f.keptAs, 2; ; n++ {
+		if _, err := os.Lstat(f.keptAs); err != nil {
+			break
+		}
+		f.keptAs = fmt.Sprintf("%s-%d", first, n)
+	}
+	endings := []string{""}
+	if hasManifest {
+		endings = append(endings, repository.ManifestSuffix, repository.ManifestSuffix+repository.SignatureSuffix)
+	}
+	for _, ending := range endings {
+		if err := folder.Rename(filepath.Base(f.name)+ending, filepath.Base(f.keptAs)+ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// needsManifest reports whether a reader must know something about a snapshot that its file cannot hold.
+func needsManifest(m *repository.Manifest, signing repository.Signing) bool {
+	return m.Encrypted() || signing.Key != nil || len(m.Labels) > 0 || m.Writer.Context != "" || !m.Quorum || m.Destroyed() != nil
 }
 
 // checkTarget returns an error if name cannot be the name of a snapshot file.
@@ -96,9 +162,6 @@ func checkTarget(name string) error {
 // must not replace.
 var errSpecialFile = errors.New("the path exists and is not a regular file")
 
-// CorruptSuffix ends the name of a corrupt member's snapshot that is stored beside a better one.
-const CorruptSuffix = ".corrupt"
-
 // partSuffix is the extension of unfinished files.
 const partSuffix = ".part"
 
@@ -108,7 +171,7 @@ type renamer interface {
 	Rename(from, to string) error
 }
 
-// publish renames a finished file to its final name and writes its manifest. It sets the
+// publish renames a finished file to its final name and writes any manifest. It sets the
 // old manifest aside first, because the new file would count as damaged with it, while both
 // files can be verified without a manifest, by the SHA-256 at their end. The old manifest
 // remains until the new one exists, so that a later run can identify the file if this one
@@ -124,8 +187,10 @@ func publish(ctx context.Context, folder renamer, temp string, m *repository.Man
 	if err := folder.Rename(temp, m.Data); err != nil {
 		return err
 	}
-	if err := repository.WriteRecord(ctx, signing.Repository(folder), manifest, m); err != nil {
-		return err
+	if needsManifest(m, signing) {
+		if err := repository.WriteRecord(ctx, signing.Repository(folder), manifest, m); err != nil {
+			return err
+		}
 	}
 	_ = folder.Delete(ctx, asideName(m.Data)) // if it remains, it is ignored and removed by the next save
 	return nil

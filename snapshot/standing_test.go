@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
+
 	"github.com/etcdkit/etcdkit/snapshot"
 
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -161,13 +163,15 @@ func TestCopyConfirmsThatTheBackupIsStored(t *testing.T) {
 	}
 }
 
-// A run that was killed while it replaced a compressed file does not block the next one.
+// A run that was killed while it replaced an encrypted file does not block the next one.
 func TestAKilledReplacementDoesNotBlockLaterOnes(t *testing.T) {
 	t.Parallel()
 	src, file := source(cluster(t, 1, 3).Endpoints()...), filepath.Join(t.TempDir(), "b.db")
-	zstd := snapshot.SaveOptions{Compression: "zstd"}
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	sealed := snapshot.SaveOptions{Recipients: []age.Recipient{id.Recipient()}}
 	save := func() {
-		_, err := snapshot.SaveFile(t.Context(), src, file, zstd)
+		_, err := snapshot.SaveFile(t.Context(), src, file, sealed)
 		fail(t, err)
 	}
 	save()
@@ -178,7 +182,7 @@ func TestAKilledReplacementDoesNotBlockLaterOnes(t *testing.T) {
 		t.Errorf("the old manifest is left: %v", err)
 	}
 	fail(t, os.Remove(file+".json"))
-	if _, err := snapshot.SaveFile(t.Context(), src, file, zstd); !errors.Is(err, snapshot.ErrOverwrite) {
+	if _, err := snapshot.SaveFile(t.Context(), src, file, sealed); !errors.Is(err, snapshot.ErrOverwrite) {
 		t.Errorf("got %v, want that an unknown file is not replaced", err)
 	}
 }

@@ -269,7 +269,7 @@ func TestADamagedSnapshotDoesNotReplaceTheOldFile(t *testing.T) {
 	if err != nil || !v.OK {
 		t.Errorf("the old file: %+v, %v; want it as it was", v, err)
 	}
-	if entries, err := os.ReadDir(filepath.Dir(file)); err != nil || len(entries) != 2 {
-		t.Errorf("%v, %v; want the file and its manifest", entries, err)
+	if entries, err := os.ReadDir(filepath.Dir(file)); err != nil || len(entries) != 1 {
+		t.Errorf("%v, %v; want only the file", entries, err)
 	}
 }

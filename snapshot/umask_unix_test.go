@@ -44,7 +44,7 @@ func TestDataFilesArePrivateDespiteTheUmask(t *testing.T) {
 	if _, err := verify.Backup(t.Context(), repo, only(t, repo), verify.Options{Now: time.Now}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := snapshot.SaveFile(t.Context(), source(c.Endpoints()...), filepath.Join(dir, "x.db"), snapshot.SaveOptions{}); err != nil {
+	if _, err := snapshot.SaveFile(t.Context(), source(c.Endpoints()...), filepath.Join(dir, "x.db"), snapshot.SaveOptions{Labels: map[string]string{"has": "manifest"}}); err != nil {
 		t.Fatal(err)
 	}
 	snapshottest.Restore(t, snapshottest.Kubernetes(), snapshottest.Single(filepath.Join(dir, "restored")))

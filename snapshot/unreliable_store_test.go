@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -302,7 +301,10 @@ func TestSaveConfirmsThatTheBackupIsStored(t *testing.T) {
 func TestASnapshotReplacesOnlyAnOlderOneOfItsCluster(t *testing.T) {
 	c, other := cluster(t, 1, 3), cluster(t, 1, 3)
 	src := source(c.Endpoints()...)
-	client := etcdtest.Client(t, c.Endpoints()...)
+	client, labeled := etcdtest.Client(t, c.Endpoints()...), snapshot.SaveOptions{Labels: map[string]string{"has": "manifest"}}
+	if _, err := etcdtest.Client(t, other.Endpoints()...).Put(t.Context(), "/key/other", "x"); err != nil { // equal data would be no danger
+		t.Fatal(err)
+	}
 	save := func(t *testing.T, from snapshot.Source, name string, opts snapshot.SaveOptions) *snapshot.Saved {
 		t.Helper()
 		saved, err := snapshot.SaveFile(t.Context(), from, name, opts)
@@ -327,16 +329,13 @@ func TestASnapshotReplacesOnlyAnOlderOneOfItsCluster(t *testing.T) {
 		"an older one, compressed": {func(t *testing.T, f string) {
 			save(t, src, f, snapshot.SaveOptions{Compression: "zstd"})
 		}, false, true},
-		"an older one without manifest":    {func(t *testing.T, f string) { save(t, src, f, snapshot.SaveOptions{}); _ = os.Remove(f + ".json") }, false, true},
+		"an older one with a manifest":     {func(t *testing.T, f string) { save(t, src, f, labeled) }, false, true},
 		"another cluster's":                {func(t *testing.T, f string) { save(t, source(other.Endpoints()...), f, snapshot.SaveOptions{}) }, true, false},
 		"another file":                     {func(t *testing.T, f string) { write(t, f, "important") }, true, false},
-		"a JSON file of somebody else":     {func(t *testing.T, f string) { write(t, f+".json", `{"mine": 1}`) }, true, false},
-		"another manifest beside the file": {func(t *testing.T, f string) { save(t, src, f, snapshot.SaveOptions{}); write(t, f+".json", `{}`) }, true, false},
+		"a JSON file of somebody else":     {func(t *testing.T, f string) { write(t, f+".json", `{"mine": 1}`) }, false, false},
+		"another manifest beside the file": {func(t *testing.T, f string) { save(t, src, f, snapshot.SaveOptions{}); write(t, f+".json", `{}`) }, false, true},
 		"a newer one": {func(t *testing.T, f string) {
-			save(t, src, f, snapshot.SaveOptions{})
-			edit(t, f+".json", func(raw []byte) []byte {
-				return regexp.MustCompile(`"revision": \d+`).ReplaceAll(raw, []byte(`"revision": 99999`))
-			})
+			save(t, source(cluster(t, 1, 40).Endpoints()...), f, snapshot.SaveOptions{})
 		}, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -348,7 +347,7 @@ func TestASnapshotReplacesOnlyAnOlderOneOfItsCluster(t *testing.T) {
 			}
 			saved, err := snapshot.SaveFile(t.Context(), src, file, snapshot.SaveOptions{})
 			isSnapshot := name == "another cluster's" || name == "a newer one" // the new one is then stored beside it
-			if isRefused := tc.refused && !isSnapshot; errors.Is(err, snapshot.ErrOverwrite) != isRefused || (err == nil) == isRefused || (saved.Doubt != nil) != isSnapshot {
+			if isRefused := tc.refused && !isSnapshot; errors.Is(err, snapshot.ErrOverwrite) != isRefused || (err == nil) == isRefused || (err == nil && saved.Doubt != nil) != isSnapshot {
 				t.Fatalf("%v; want it refused: %t", err, tc.refused)
 			}
 			if is, _ := os.ReadFile(file); tc.refused && !bytes.Equal(is, was) {
@@ -372,7 +371,7 @@ func TestConcurrentSavesToOneFileLeaveAMatchingManifest(t *testing.T) {
 	errs := make(chan error, 6)
 	for i := range cap(errs) {
 		go func() {
-			opts := snapshot.SaveOptions{Overwrite: true}
+			opts := snapshot.SaveOptions{Overwrite: true, Labels: map[string]string{"has": "manifest"}}
 			if i%2 == 0 {
 				opts.Compression = "zstd"
 			}

@@ -149,11 +149,11 @@ func TestASaveToAFileStoresADoubtfulSnapshotBesideIt(t *testing.T) {
 	t.Parallel()
 	g, dir := startGeneration(t, ""), t.TempDir()
 	do, file := lineChecker(t, dir, g.Endpoints()[0]), dir+"/etcd.db"
-	wantBeside := func(pattern string) {
+	wantBeside := func(ending, pattern string) {
 		t.Helper()
 		before := must(os.ReadFile(file))(t)
-		do(3, "snapshot save DIR/etcd.db", `^Saved .*\.db\.emptied\n.*was not replaced.*`+pattern)
-		do(0, "snapshot verify DIR/etcd.db.emptied", "")
+		do(3, "snapshot save DIR/etcd.db", `^Saved .*\.db\.`+ending+`\n.*was not replaced.*`+pattern)
+		do(0, "snapshot verify DIR/etcd.db."+ending, "")
 		if !bytes.Equal(before, must(os.ReadFile(file))(t)) {
 			t.Error("the file was replaced")
 		}
@@ -162,14 +162,14 @@ func TestASaveToAFileStoresADoubtfulSnapshotBesideIt(t *testing.T) {
 	do(0, "snapshot save DIR/etcd.db", "")
 	g.Members[0].Kill()
 	g.startWith("")
-	wantBeside("only has revision 1.*snapshot restore .*--overwrite")
+	wantBeside("emptied", "only has revision 1.*snapshot restore .*--overwrite")
 	g.create("/other/", 40, "v")
-	wantBeside("snapshot restore .*--overwrite")
+	wantBeside("emptied", "snapshot restore .*--overwrite")
 	g.reinstall()
-	wantBeside("a snapshot of cluster")
+	wantBeside("emptied2", "only has revision 2")
 	do(0, "snapshot save DIR/etcd.db --overwrite", "")
 	if err := os.Truncate(file, 5000); err != nil {
 		t.Fatal(err)
 	}
-	wantBeside("it is damaged")
+	wantBeside("emptied2", "it is damaged")
 }

@@ -90,7 +90,7 @@ func TestARestoreHoldsAFileAgainstItsManifest(t *testing.T) {
 	t.Parallel()
 	c := etcdtest.Start(t, embedded.Options{})
 	file := filepath.Join(t.TempDir(), "backup.db")
-	if code, _, errs := clitest.Kit(t, "--endpoints", c.Endpoints()[0], "snapshot", "save", file); code != 0 {
+	if code, _, errs := clitest.Kit(t, "--endpoints", c.Endpoints()[0], "snapshot", "save", file, "--label", "a=b"); code != 0 {
 		t.Fatalf("save: exit code %d\n%s", code, errs)
 	}
 	restore := func(flags ...string) (code int, errs string) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 )
@@ -51,7 +49,7 @@ const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a directory
 s3://BUCKET/PREFIX/, azblob://CONTAINER/PREFIX/, @NAME of a configured
 repository, or - for standard output. Without it, the default repository. It
 prefers a healthy follower, checks etcd's SHA-256, and replaces a file only by a
-newer snapshot of its cluster. The ping reports success only for exit code 0.
+snapshot that has its data. The ping reports success only for exit code 0.
 
 Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or
 pruning or locking failed; 2 wrong usage or configuration; 3 saved, but the
@@ -263,21 +261,14 @@ func saveSingle(ctx context.Context, a *app.App, src snapshot.Source, target *so
 	if err != nil {
 		return o, err
 	}
-	o.Failure = o.Judge(opts.FailsWithoutQuorum)
-	destroyed, hasDestroyed := errors.AsType[*repository.DestroyedError](o.CheckValues())
-	isBeside := target.Kind == sources.File && o.Manifest.Data != filepath.Base(target.Path)
+	target.Path = cmp.Or(o.Path, target.Path)
 	switch {
+	case errors.Is(o.Doubt, snapshot.ErrUnreliable):
+		o.Failure = o.Doubt
 	case o.Doubt != nil:
 		o.Failure = cli.Verdict(o.Doubt)
-		target.Path += snapshot.EmptiedSuffix
-	case isBeside && o.Manifest.Corrupt:
-		o.Failure = fmt.Errorf("%s was not replaced: %w", target.Path, o.Judge(true))
-		target.Path += snapshot.CorruptSuffix
-	case isBeside:
-		o.Failure = cli.Verdict(hint.With(fmt.Errorf("%s was not replaced: %w", target.Path, destroyed), "%s", destroyed.Advice(target.Path)))
-		target.Path += snapshot.CorruptSuffix
-	case hasDestroyed:
-		o.Loss = destroyed
+	default:
+		o.Failure, o.Loss = o.Judge(opts.FailsWithoutQuorum), o.CheckValues()
 	}
 	return o, nil
 }

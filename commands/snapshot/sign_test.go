@@ -18,7 +18,7 @@ func TestAFileOfAnotherClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	s, dir := clitest.NewSession(t), t.TempDir()
 	file := filepath.Join(dir, "backup.db")
-	if got := s.Run("snapshot", "save", file); got.Code != 0 {
+	if got := s.Run("snapshot", "save", file, "--label", "a=b"); got.Code != 0 {
 		t.Fatalf("%+v", got)
 	}
 	raw, err := os.ReadFile(file + ".json")

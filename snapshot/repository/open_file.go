@@ -50,31 +50,47 @@ func (s Signing) ManifestOf(name string) (*Manifest, error) {
 }
 
 func (s Signing) manifestOf(name string) (*Manifest, error) {
-	names := []string{name + ManifestSuffix}
+	m, err := s.readManifest(name+ManifestSuffix, name)
+	if !s.Trusting() { // a script may have a FILE.json of its own
+		err = nil
+	}
 	base, _, _ := strings.Cut(filepath.Base(name), ".")
-	if _, _, ok := parseBase(base); ok {
-		names = append(names, filepath.Join(filepath.Dir(name), base+ManifestSuffix))
+	if _, _, ok := parseBase(base); ok && m == nil && err == nil {
+		return s.readManifest(filepath.Join(filepath.Dir(name), base+ManifestSuffix), name)
 	}
-	for _, candidate := range names {
-		raw, err := regular.ReadFile(candidate, MaxManifest)
-		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read manifest: %w", err)
-		}
-		if err := s.checkFile(candidate, raw); err != nil {
-			return nil, err
-		}
-		m, err := ParseManifest(raw)
-		if err != nil {
-			return nil, fmt.Errorf("read manifest %s: %w", candidate, err)
-		}
-		if m.Data == filepath.Base(name) {
-			return m, nil
-		}
+	return m, err
+}
+
+// keptMark is in the name of a file that a save has kept, because the cluster was restored.
+const keptMark = ".before-restore-"
+
+// KeptName returns the name under which a save keeps a file with this revision. Its manifest and signature keep the old name inside.
+func KeptName(name string, revision int64) string { return fmt.Sprint(name, keptMark, revision) }
+
+// readManifest returns the manifest at path, or nil if there is none, or if it is not that of the file called name.
+func (s Signing) readManifest(path, name string) (*Manifest, error) {
+	raw, err := regular.ReadFile(path, MaxManifest)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil //nolint:nilnil // it has none
 	}
-	return nil, nil
+	if err != nil {
+		return nil, fmt.Errorf("read manifest: %w", err)
+	}
+	m, err := ParseManifest(raw)
+	isKept, writtenAs := err == nil && strings.HasPrefix(filepath.Base(name), m.Data+keptMark), filepath.Base(path)
+	if isKept {
+		writtenAs = m.Data + ManifestSuffix
+	}
+	if err := s.checkFile(path, writtenAs, raw); err != nil {
+		return nil, err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read manifest %s: %w", path, err)
+	}
+	if m.Data != filepath.Base(name) && !isKept {
+		return nil, nil //nolint:nilnil // it has none
+	}
+	return m, nil
 }
 
 // Describes returns an error if an unencoded snapshot is not the one that was stored.
@@ -94,7 +110,7 @@ func (m *Manifest) Outline() restore.Outline {
 	return known
 }
 
-// Another program, such as etcdctl in a cron job, may overwrite a snapshot of etcdkit.
+// Another program, such as etcdctl in a cron job, may overwrite a snapshot that has a manifest.
 // FILE.json then describes the old snapshot. The new one is checked by the SHA-256 at its
 // end, unless signatures are required.
 

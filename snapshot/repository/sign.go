@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -145,12 +144,12 @@ func (s Signing) check(name string, raw, signature []byte) error {
 }
 
 // checkFile checks the signature of a local file, if signatures are required.
-func (s Signing) checkFile(name string, raw []byte) error {
+func (s Signing) checkFile(name, writtenAs string, raw []byte) error {
 	if !s.Trusting() {
 		return nil
 	}
 	signature, err := regular.ReadFile(name+SignatureSuffix, maxSignature)
-	return s.checkRead(filepath.Base(name), raw, signature, err)
+	return s.checkRead(writtenAs, raw, signature, err)
 }
 
 // Repository returns a repository that signs every record that is written, and returns only

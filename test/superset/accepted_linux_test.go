@@ -17,8 +17,4 @@ var accepted = []difference{
 	{"files/save-over-fifo/own", 1, "the save would replace a FIFO that another program reads"},
 	{"files/save-over-symlink/own", 1, "the save would replace the link, and leave its target outdated"},
 	{"files/save-over-unknown-file/own", 5, "the file is not known to be a snapshot, and may be the only copy of its data"},
-
-	// These are faults, and not decisions. They leave the list when a save writes only one file.
-	{"files/save-beside-json/own", 5, "a save needs FILE.json for its manifest"},
-	{"files/restore-beside-json/own", 1, "a reader takes any FILE.json for a manifest"},
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // SnapshotOfManifest returns the file that a local manifest describes, or "" if name is something else. A script that
-// picks the newest file of a directory gets FILE.json, because a save writes it last.
+// picks the newest file of a directory gets any FILE.json, because a save writes it last.
 func SnapshotOfManifest(name string) string {
 	beside, isJSON := strings.CutSuffix(name, repository.ManifestSuffix)
 	if !isJSON {
