@@ -36,8 +36,10 @@ const getHelp = `Prints one key and its value, or the keys from <key> up to [ran
 on (--from-key).
 
 A large range is printed while it arrives, at one revision. The command fails if
-the server sends nothing for --stall-timeout. A range that is sorted or filtered
-by revision arrives in one response, within --command-timeout.
+the server sends nothing for --stall-timeout. If the output is read slowly, up to
+256 MiB of it wait in memory; beyond that, a compaction can end the command. A
+range that is sorted or filtered by revision arrives in one response, within
+--command-timeout.
 
 Kubernetes objects are binary, so a terminal gets only their size.
 "etcdkit kube get" decodes them, and --print-value-only prints their bytes.
@@ -64,7 +66,7 @@ func newGetCmd(t *tree) *cobra.Command {
 func getCmd(t *tree) (*cobra.Command, *getOptions) {
 	opts := &getOptions{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgKey, app.ArgKey).
+		Annotations: app.ChangesNothing().PrintsRange().Takes(app.ArgKey, app.ArgKey).
 			CommonFlags("prefix keys-only print-value-only count-only limit rev output").
 			FlagGroup("Which keys", "prefix from-key limit rev min-mod-rev max-mod-rev min-create-rev max-create-rev").
 			FlagGroup("What to print", "keys-only print-value-only raw null text count-only sort-by order exit-missing"),
@@ -117,22 +119,24 @@ func runGet(ctx context.Context, t *tree, args []string, opts getOptions) error 
 	}
 	reqCtx, cancel := t.Timeout(ctx)
 	defer cancel()
-	timeout := max(t.Global.CommandTimeout, 1)
 	client, err := t.client(ctx)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	if t.upstream() {
+		resp, err := opts.request(reqCtx, client, op)
+		if err != nil {
+			return err
+		}
+		return opts.printUpstream(t, resp)
+	}
 	view := newGetView(t, args[0], opts)
 	req := etcd.RangeRequest(op)
 	req.SortOrder, req.SortTarget = pb.RangeRequest_SortOrder(sort.Order), pb.RangeRequest_SortTarget(sort.Target)
-	maxRecv := t.Global.Conn.MaxRecvBytes
-	// Under upstream's name, a limit for messages applies to a single response.
-	if etcd.Readable(req) && t.Global.Conn.Fits(req) && (maxRecv == 0 || !t.upstream()) {
-		if !t.upstream() {
-			timeout = opts.stallTimeout
-		}
-		reader := etcd.Reader{Client: client, Timeout: timeout, MaxRecvBytes: maxRecv, StreamOnly: opts.stream}
+	if etcd.Readable(req) && t.Global.Conn.Fits(req) {
+		timeout := opts.stallTimeout
+		reader := etcd.Reader{Client: client, Timeout: timeout, MaxRecvBytes: t.Global.Conn.MaxRecvBytes, StreamOnly: opts.stream}
 		cancel() // the reader has its own time limits
 		sink, answered := view.sink(), t.Waiting(time.Second, "the cluster to answer, for up to %s", output.Duration(timeout))
 		defer answered()
@@ -140,14 +144,39 @@ func runGet(ctx context.Context, t *tree, args []string, opts getOptions) error 
 		sink.Head = func(r *pb.RangeResponse) error { answered(); return begin(r) }
 		return t.withRevision(ctx, client, view.end(reader.Read(ctx, req, sink)))
 	}
-	if opts.stream {
-		return view.showWhole(etcd.CollectStream(reqCtx, client, req, maxRecv))
+	resp, err := opts.request(reqCtx, client, op)
+	if err == nil && opts.countKeys {
+		err = opts.recount(reqCtx, client, op, resp, t.Format != output.Simple)
 	}
-	resp, err := client.Do(reqCtx, op)
-	if found := (*pb.RangeResponse)(resp.Get()); err == nil && opts.countKeys {
-		err = opts.recount(reqCtx, client, op, found, t.Format != output.Simple)
+	cancel() // a slow reader of the output is no wait for the cluster
+	return t.withRevision(ctx, client, view.showWhole(resp, err))
+}
+
+// request reads the whole range with upstream's one request.
+func (o *getOptions) request(ctx context.Context, kv clientv3.KV, op clientv3.Op) (*pb.RangeResponse, error) {
+	if !o.stream {
+		resp, err := kv.Do(ctx, op)
+		return (*pb.RangeResponse)(resp.Get()), err
 	}
-	return t.withRevision(ctx, client, view.showWhole((*pb.RangeResponse)(resp.Get()), err))
+	stream, err := kv.GetStream(ctx, "", func(streamed *clientv3.Op) { *streamed = op })
+	if err != nil {
+		return nil, err
+	}
+	resp, err := clientv3.GetStreamToGetResponse(stream)
+	return (*pb.RangeResponse)(resp), err
+}
+
+// printUpstream prints a response as etcdctl does, which refuses unsupported flags only after the request.
+func (o *getOptions) printUpstream(t *tree, resp *pb.RangeResponse) error {
+	switch {
+	case o.countOnly && t.Format != output.Fields:
+		return badArgs("--count-only is only for `--write-out=fields`")
+	case o.valueOnly && t.Format != output.Simple:
+		return badArgs("print-value-only is only for `--write-out=simple`")
+	}
+	v := t.kvView()
+	v.valueOnly = o.valueOnly
+	return t.print(v.getResult(resp))
 }
 
 // recount sets the count to the number of keys that pass the filters. Keys beyond the limit cost a second
@@ -177,7 +206,7 @@ func (o *getOptions) ignoredByCount() bool {
 }
 
 // checkNative refuses flags that the format does not support. Upstream refuses them
-// after the request, see getView.
+// after the request, see printUpstream.
 func (o *getOptions) checkNative(t *tree) error {
 	switch {
 	case t.upstream():

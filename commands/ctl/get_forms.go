@@ -20,17 +20,7 @@ import (
 
 // The writers ignore errors of w: it remembers the first one for its Flush.
 
-// simpleRange writes a key and its value, a line each.
-type simpleRange struct {
-	w    *bufio.Writer
-	view kvView
-}
-
-func (s *simpleRange) begin(*pb.RangeResponse)     {}
-func (s *simpleRange) pair(kv *mvccpb.KeyValue)    { s.view.pair(s.w, kv) }
-func (s *simpleRange) end(*pb.RangeResponse) error { return nil }
-
-// nativeRange is simpleRange with etcdkit's own choices of what to print.
+// nativeRange writes a key and its value, a line each, or what the options select.
 type nativeRange struct {
 	w    *bufio.Writer
 	view kvView
@@ -113,57 +103,9 @@ func (p *protoRange) end(head *pb.RangeResponse) error {
 	return nil
 }
 
-// jsonRange writes what encoding/json makes of the response, in one line.
-type jsonRange struct {
-	w     *bufio.Writer
-	buf   []byte
-	pairs int
-}
-
-func (j *jsonRange) begin(head *pb.RangeResponse) {
-	_ = j.w.WriteByte('{')
-	if head.GetHeader() == nil {
-		return
-	}
-	header, _ := json.Marshal(head.GetHeader())
-	_, _ = io.WriteString(j.w, `"header":`)
-	_, _ = j.w.Write(header)
-}
-
-func (j *jsonRange) pair(kv *mvccpb.KeyValue) {
-	start := `,"kvs":[`
-	if j.pairs > 0 {
-		start = ","
-	}
-	j.pairs++
-	j.buf = append(j.buf[:0], start...)
-	j.buf = appendKV(j.buf, kv, false, false)
-	_, _ = j.w.Write(j.buf)
-}
-
-func (j *jsonRange) end(head *pb.RangeResponse) error {
-	if j.pairs > 0 {
-		_ = j.w.WriteByte(']')
-	}
-	if head.GetMore() {
-		_, _ = io.WriteString(j.w, `,"more":true`)
-	}
-	if head.GetCount() != 0 {
-		fmt.Fprintf(j.w, `,"count":%d`, head.GetCount())
-	}
-	_, _ = io.WriteString(j.w, "}\n")
-	return nil
-}
-
-// appendKV appends kv as encoding/json encodes it: no field that is zero, bytes
-// in base64. Natively the lease's id is there in hexadecimal too, and text where
-// it is asked for.
-func appendKV(b []byte, kv *mvccpb.KeyValue, hexLease, text bool) []byte {
-	return append(appendFields(append(b, '{'), kv, hexLease, text, appendJSONName), '}')
-}
-
-// appendFields appends the fields of a pair with their values in JSON. appendName appends what comes before a value.
-func appendFields(b []byte, kv *mvccpb.KeyValue, hexLease, text bool, appendName func(b []byte, name string) []byte) []byte {
+// appendFields appends the fields of a pair as encoding/json encodes them, with the lease in hexadecimal too, and text
+// where it is asked for. appendName appends what comes before a value.
+func appendFields(b []byte, kv *mvccpb.KeyValue, text bool, appendName func(b []byte, name string) []byte) []byte {
 	if len(kv.GetKey()) > 0 {
 		b = appendBytes(b, "key", kv.GetKey(), text, appendName)
 	}
@@ -180,10 +122,8 @@ func appendFields(b []byte, kv *mvccpb.KeyValue, hexLease, text bool, appendName
 	}
 	if kv.GetLease() != 0 {
 		b = strconv.AppendInt(appendName(b, "lease"), kv.GetLease(), 10)
-		if hexLease {
-			b = append(appendName(b, "lease_hex"), '"')
-			b = append(append(b, output.ID(uint64(kv.GetLease()))...), '"')
-		}
+		b = append(appendName(b, "lease_hex"), '"')
+		b = append(append(b, output.ID(uint64(kv.GetLease()))...), '"')
 	}
 	return b
 }
@@ -247,7 +187,7 @@ func (j *nativeJSONRange) pair(kv *mvccpb.KeyValue) {
 		j.buf = append(j.buf, "\n    "...)
 	}
 	j.pairs++
-	j.buf = appendKV(j.buf, kv, true, j.text)
+	j.buf = append(appendFields(append(j.buf, '{'), kv, j.text, appendJSONName), '}')
 	_, _ = j.w.Write(j.buf)
 }
 
@@ -278,7 +218,7 @@ func (y *yamlRange) begin(head *pb.RangeResponse) {
 
 func (y *yamlRange) pair(kv *mvccpb.KeyValue) {
 	y.pairs++
-	y.buf = appendFields(append(y.buf[:0], "\n- "...), kv, true, y.text, appendYAMLName) // a value in JSON is YAML, apart from some characters
+	y.buf = appendFields(append(y.buf[:0], "\n- "...), kv, y.text, appendYAMLName) // a value in JSON is YAML, apart from some characters
 	if y.text {
 		y.buf = output.EscapeForYAML(y.buf)
 	}

@@ -18,8 +18,7 @@ import (
 )
 
 // getResult is for responses that are in memory as a whole.
-func (t *tree) getResult(r *pb.RangeResponse) result {
-	v := t.kvView()
+func (v kvView) getResult(r *pb.RangeResponse) result {
 	return result{
 		json: r, proto: r,
 		simple: func(w io.Writer) { v.getSimple(w, r) },
@@ -56,10 +55,9 @@ type rangeWriter interface {
 
 // getView shows what get reads, as it arrives.
 type getView struct {
-	out   *bufio.Writer
-	form  func() (rangeWriter, error)
-	inUse rangeWriter
-	head  *pb.RangeResponse
+	out  *bufio.Writer
+	form rangeWriter
+	head *pb.RangeResponse
 
 	exitMissing bool
 	pairsShown  int
@@ -74,7 +72,7 @@ var errNoKey = cli.Verdict(errors.New("no key matches"))
 
 func newGetView(t *tree, key string, opts getOptions) *getView {
 	g := &getView{out: bufio.NewWriterSize(t.Stream(), 64<<10), exitMissing: opts.exitMissing}
-	g.form = func() (rangeWriter, error) { return rangeForm(t, opts, g.out) }
+	g.form = rangeForm(t, opts, g.out)
 	g.noteMissing = func() {
 		if !t.explainsEmpty() || opts.countOnly {
 			return
@@ -97,60 +95,39 @@ func newGetView(t *tree, key string, opts getOptions) *getView {
 	return g
 }
 
-// rangeForm returns the writer for the format. Upstream refuses unsupported flags
-// here, after the request.
-func rangeForm(t *tree, opts getOptions, w *bufio.Writer) (rangeWriter, error) {
-	if t.upstream() {
-		switch {
-		case opts.countOnly && t.Format != output.Fields:
-			return nil, badArgs("--count-only is only for `--write-out=fields`")
-		case opts.valueOnly && t.Format != output.Simple:
-			return nil, badArgs("print-value-only is only for `--write-out=simple`")
-		case t.Format == output.Table:
-			return nil, codedf(exitBadFeature, "table not supported as output format")
-		}
-	}
+// rangeForm returns the writer for the format.
+func rangeForm(t *tree, opts getOptions, w *bufio.Writer) rangeWriter {
 	if t.wantsTable() {
-		return &tableRange{t: t, keysOnly: opts.keysOnly}, nil
+		return &tableRange{t: t, keysOnly: opts.keysOnly}
 	}
 	v := t.kvView()
 	v.valueOnly = opts.valueOnly
 	switch t.Format {
 	case output.JSON:
-		if t.upstream() {
-			return &jsonRange{w: w}, nil
-		}
-		return &nativeJSONRange{w: w, text: opts.text, indented: output.IsScreen(t.Screen(t.Out))}, nil
+		return &nativeJSONRange{w: w, text: opts.text, indented: output.IsScreen(t.Screen(t.Out))}
 	case output.YAML:
-		return &yamlRange{w: w, text: opts.text}, nil
+		return &yamlRange{w: w, text: opts.text}
 	case output.Fields:
-		return &fieldsRange{w, v}, nil
+		return &fieldsRange{w, v}
 	case output.Protobuf:
-		return &protoRange{w: w}, nil
+		return &protoRange{w: w}
 	}
-	if t.upstream() {
-		return &simpleRange{w, v}, nil
-	}
-	return &nativeRange{w: w, view: v, opts: opts}, nil
+	return &nativeRange{w: w, view: v, opts: opts}
 }
 
 // sink takes what an etcd.Reader reads.
 func (g *getView) sink() etcd.Sink { return etcd.Sink{Head: g.begin, Pairs: g.pairs} }
 
 func (g *getView) begin(head *pb.RangeResponse) error {
-	form, err := g.form()
-	if err != nil {
-		return err
-	}
-	g.inUse, g.head = form, head
-	form.begin(head)
+	g.head = head
+	g.form.begin(head)
 	return g.out.Flush()
 }
 
 func (g *getView) pairs(kvs []*mvccpb.KeyValue) error {
 	g.pairsShown += len(kvs)
 	for _, kv := range kvs {
-		g.inUse.pair(kv)
+		g.form.pair(kv)
 		if g.objectKey == nil && kube.IsProtobuf(kv.GetValue()) {
 			g.objectKey = bytes.Clone(kv.GetKey())
 		}
@@ -164,7 +141,7 @@ func (g *getView) end(err error) error {
 	if err != nil {
 		return err
 	}
-	if err := g.inUse.end(g.head); err != nil {
+	if err := g.form.end(g.head); err != nil {
 		return err
 	}
 	if err := g.out.Flush(); err != nil || g.pairsShown > 0 || g.head.GetCount() > 0 {

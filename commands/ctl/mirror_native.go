@@ -32,7 +32,8 @@ compacted, the command compares all keys again.
 Keys that exist only at the destination are kept, unless --delete-extra is set.
 The command asks for confirmation before it overwrites the whole keyspace or
 Kubernetes objects at the destination. It refuses a first copy that does not fit
-the quota of the destination (--ignore-space overrides that).
+the quota of the destination (--ignore-space overrides that). If --dest-user may
+only write, the command warns instead of asking, and writes all keys.
 
 Each transaction of the source is one transaction at the destination. If it has
 more than --max-txn-ops changes or 1 MiB, or the destination refuses its size,
@@ -95,15 +96,12 @@ func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOpt
 	answered := t.Waiting(time.Second, "both clusters to answer")
 	resumes, err := m.Prepare(ctx)
 	answered()
-	if at, ok := errors.AsType[*mirror.DestinationError](err); ok && ctx.Err() == nil {
-		return aboutDestination(etcd.Diagnose(ctx, dest, at.Err))
-	}
 	if err != nil {
-		return mirrorError(err)
+		return t.mirrorError(ctx, dest, err)
 	}
 	if m.CopiesFirst() {
 		if err := t.guardMirrorQuota(ctx, m, dest); err != nil {
-			return mirrorError(err)
+			return t.mirrorError(ctx, dest, err)
 		}
 	}
 	if !resumes {
@@ -111,13 +109,7 @@ func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOpt
 			return err
 		}
 	}
-	err = m.Run(ctx)
-	if errors.Is(err, rpctypes.ErrNoSpace) { // only the destination gets writes
-		repair := slices.Concat([]string{"etcdkit"}, t.destinationFlags(dest), []string{"alarm", "recover", "--dry-run"})
-		return hint.With(errors.New("the destination has raised alarm NOSPACE, and refuses all writes: "+rpctypes.ErrNoSpace.Error()),
-			"free space there and disarm the alarm, then run this command again:%s", hint.Command(repair...))
-	}
-	return mirrorError(err)
+	return t.mirrorError(ctx, dest, m.Run(ctx))
 }
 
 func (o *mirrorOptions) check() error {
@@ -139,8 +131,18 @@ func (o *mirrorOptions) target() string {
 }
 
 // mirrorError adds the exit code and a next step to the errors of a mirror.
-func mirrorError(err error) error {
+func (t *tree) mirrorError(ctx context.Context, dest etcd.Config, err error) error {
+	atDestination := func(args ...string) string {
+		return hint.Command(slices.Concat([]string{"etcdkit"}, t.destinationFlags(dest), args)...)
+	}
+	failed, isDestination := errors.AsType[*mirror.DestinationError](err)
 	switch {
+	case errors.Is(err, rpctypes.ErrNoSpace): // only the destination gets writes
+		return hint.With(errors.New("the destination has raised alarm NOSPACE, and refuses all writes: "+rpctypes.ErrNoSpace.Error()),
+			"free space there and disarm the alarm, then run this command again:%s", atDestination("alarm", "recover", "--dry-run"))
+	case isDestination && etcd.Is(failed.Err, rpctypes.ErrPermissionDenied):
+		return hint.With(errors.New(err.Error()), "the user at the destination must be permitted to write the keys, and with --delete-extra to read them; list its permissions:%s",
+			atDestination("user", "get", cmp.Or(dest.UserName(), "USER"), "--detail"))
 	case errors.Is(err, mirror.ErrLost):
 		// Not wrapped: connection errors are explained with the source's endpoints,
 		// and this error may be about the destination.
@@ -149,6 +151,8 @@ func mirrorError(err error) error {
 		return cli.Guard(hint.With(err, "the source was restored: check both clusters, then delete the checkpoint file and run the command again"))
 	case errors.Is(err, mirror.ErrCheckpoint):
 		return cli.Guard(hint.With(err, "use a separate checkpoint file for each mirror"))
+	case isDestination && hint.Of(err) == "" && ctx.Err() == nil:
+		return aboutDestination(etcd.Diagnose(ctx, dest, failed.Err))
 	}
 	return err
 }
@@ -172,6 +176,10 @@ func (t *tree) guardMirror(ctx context.Context, to *clientv3.Client, prefix stri
 	defer cancel()
 	key, opts := keyRange([]string{prefix}, true, false)
 	resp, err := to.Get(bounded, key, append(opts, clientv3.WithCountOnly())...)
+	if etcd.Is(err, rpctypes.ErrPermissionDenied) {
+		t.Remind("the user at the destination may not read its keys, so it was not checked which keys are overwritten")
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("destination: %w", err)
 	}

@@ -131,7 +131,7 @@ func (t *tree) awaitError(ctx context.Context, err error) error {
 // printHolder prints the key of a lock or a leader. The command continues, so a selection must end its line.
 func (t *tree) printHolder(resp *clientv3.GetResponse) error {
 	t.Endless()
-	return t.print(t.getResult((*pb.RangeResponse)(resp)))
+	return t.print(t.kvView().getResult((*pb.RangeResponse)(resp)))
 }
 
 // ended returns the error to exit with after a signal, once everything is released.

@@ -34,7 +34,9 @@ func (v kvView) pair(w io.Writer, kv *mvccpb.KeyValue) {
 
 // briefPair is pair for a value that etcd still has.
 func (v kvView) briefPair(w io.Writer, kv *mvccpb.KeyValue) {
-	v.line(w, kv.GetKey())
+	if !v.valueOnly {
+		v.line(w, kv.GetKey())
+	}
 	v.line(w, v.value(kv))
 }
 

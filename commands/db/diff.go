@@ -38,7 +38,7 @@ type dbDiffOptions struct {
 func newDBDiffCmd(a *app.App) *cobra.Command {
 	var o dbDiffOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSourceOrLive, app.ArgSourceOrLive).FlagTakes("prefix", app.ArgSourceKey).Lists(),
+		Annotations: app.ChangesNothing().PrintsRange().Takes(app.ArgSourceOrLive, app.ArgSourceOrLive).FlagTakes("prefix", app.ArgSourceKey).Lists(),
 		Use:         "diff A B", Short: "List the keys that differ between two databases", Long: dbDiffHelp,
 		Example: "  etcdkit db diff backup.db live\n  etcdkit db diff backup.db backup.db --rev 1000 --prefix /config/",
 		Args:    cobra.ExactArgs(2),

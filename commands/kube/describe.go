@@ -35,7 +35,7 @@ value is encrypted or damaged, or the SOURCE is unreadable.`
 func newKubeDescribeCmd(a *app.App) *cobra.Command {
 	o := kubeGetOptions{describe: true}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces).
+		Annotations: app.ChangesNothing().PrintsRange().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces).
 			CommonFlags("namespace all-namespaces selector from rev"),
 		Use:   "describe RESOURCE [NAME...] | RESOURCE/NAME... | KEY...",
 		Short: "Show objects in detail, with their Events", Long: kubeDescribeHelp,

@@ -55,7 +55,7 @@ type namedObject struct {
 func newKubeDiffCmd(a *app.App) *cobra.Command {
 	var o kubeDiffOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSourceOrLive, app.ArgSourceOrLive).Lists().
+		Annotations: app.ChangesNothing().PrintsRange().Takes(app.ArgSourceOrLive, app.ArgSourceOrLive).Lists().
 			CommonFlags("namespace resource summary patch rev to-rev"),
 		Use: "diff A B", Short: "List the objects that differ between two sources", Long: kubeDiffHelp,
 		Example: "  etcdkit kube diff @main live --summary\n  etcdkit kube diff backup.db live -n payments --resource deployments --patch",

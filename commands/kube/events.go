@@ -30,7 +30,7 @@ type kubeEventsOptions struct {
 func newKubeEventsCmd(a *app.App) *cobra.Command {
 	var o kubeEventsOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().FlagTakes("namespace", app.ArgNamespaces).FlagTakes("for", app.ArgOneObject).
+		Annotations: app.ChangesNothing().PrintsRange().FlagTakes("namespace", app.ArgNamespaces).FlagTakes("for", app.ArgOneObject).
 			CommonFlags("namespace all-namespaces for types watch from"),
 		Use: "events", Short: "Show Events, oldest first", Long: kubeEventsHelp,
 		Example: "  etcdkit kube events -A --types Warning\n  etcdkit kube events -n shop --for deployment/web",

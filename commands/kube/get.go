@@ -64,7 +64,7 @@ type kubeGetOptions struct {
 func newKubeGetCmd(a *app.App) *cobra.Command {
 	var o kubeGetOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces).
+		Annotations: app.ChangesNothing().PrintsRange().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces).
 			CommonFlags("namespace all-namespaces selector watch from rev output").
 			FlagGroup("Which objects", "namespace all-namespaces selector field-selector ignore-not-found from rev consistency etcd-prefix encryption-config").
 			FlagGroup("Watching", "watch watch-only output-watch-events").

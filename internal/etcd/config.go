@@ -15,7 +15,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -112,7 +111,7 @@ func (c Config) Client() (clientv3.Config, error) {
 	if err != nil {
 		return clientv3.Config{}, err
 	}
-	cfg.Logger = log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core { return withoutRefusedPages{core} }))
+	cfg.Logger = log
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithInitialWindowSize(readAhead), grpc.WithInitialConnWindowSize(readAhead),
 		grpc.WithDefaultCallOptions(c.messageLimits()...), grpc.WithChainUnaryInterceptor(c.limitPage))
 	if len(c.Resolve) > 0 || c.proxied() {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 )
@@ -37,26 +36,4 @@ func recvLimit(limit, ofUser int) grpc.CallOption {
 		limit = min(limit, ofUser)
 	}
 	return grpc.MaxCallRecvMsgSize(limit)
-}
-
-// withoutRefusedPages keeps etcd's client from logging a refused page as a failure.
-type withoutRefusedPages struct{ zapcore.Core }
-
-// Check implements [zapcore.Core].
-func (c withoutRefusedPages) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Core.Check(e, nil) == nil {
-		return checked
-	}
-	return checked.AddCore(e, c)
-}
-
-// Write implements [zapcore.Core].
-func (c withoutRefusedPages) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	for _, f := range fields {
-		err, _ := f.Interface.(error)
-		if _, limit := refusedBytes(err); limit == maxPageBytes {
-			return nil
-		}
-	}
-	return c.Core.Write(e, fields)
 }

@@ -86,7 +86,7 @@ func (r *reading) maxPageBytes() int {
 // errSlowPage means that a page was still on its way at the timeout.
 var errSlowPage = fmt.Errorf("%w", context.DeadlineExceeded)
 
-// page sends a request, and repeats it until the server has caught up with the revision.
+// page sends a request, and repeats it until a member has the revision. The client asks its endpoints in turn.
 func (r *reading) page(ctx context.Context, req *pb.RangeRequest, maxBytes int) (*pb.RangeResponse, error) {
 	bounded, dog := watch(ctx, r.Timeout)
 	defer dog.stop()
@@ -94,7 +94,8 @@ func (r *reading) page(ctx context.Context, req *pb.RangeRequest, maxBytes int) 
 	if r.last != nil {
 		opts = append(opts, unlimited())
 	}
-	for {
+	endpoints := max(len(r.Client.Endpoints()), 1)
+	for asked := 1; ; asked++ {
 		var header metadata.MD
 		resp, err := r.kv.Range(bounded, req, append(opts, grpc.Header(&header))...)
 		switch {
@@ -102,6 +103,8 @@ func (r *reading) page(ctx context.Context, req *pb.RangeRequest, maxBytes int) 
 			return nil, errSlowPage
 		case err != nil && bounded.Err() != nil:
 			return nil, bounded.Err()
+		case asked < endpoints && (r.behind(err) || r.outrun(err)):
+			continue
 		case !r.behind(err):
 			return resp, err
 		}

@@ -104,33 +104,39 @@ type reading struct {
 	kv   pb.KVClient
 	dog  *watchdog
 
-	req  *pb.RangeRequest // what is still to be read
-	left int64            // pairs still to come
-	last []byte           // the last key read
-	size pageSize
+	hasHead bool             // a member has answered, so the revision is fixed
+	req     *pb.RangeRequest // what is still to be read
+	left    int64            // pairs still to come
+	last    []byte           // the last key read
+	size    pageSize
 }
 
 func (r *reading) all(ctx context.Context) error {
-	if err := r.head(ctx); err != nil || r.left == 0 {
+	if err := r.head(ctx); err != nil {
 		return err
 	}
-	err := r.stream(ctx)
-	switch {
-	case err == nil && r.left == 0:
+	if next, _ := r.size.limits(); r.StreamOnly || r.left > next { // one more page is quicker than a stream
+		if err := r.stream(ctx); err != nil && !r.canGoOn(ctx, err) {
+			return err
+		}
+	}
+	if r.left == 0 {
 		return nil
-	case r.StreamOnly && err != nil:
-		return err
-	case err != nil && !canGoOn(ctx, err):
-		return err
 	}
 	return r.pages(ctx)
 }
 
 // canGoOn reports whether pages may succeed after a stream has failed: the server
-// does not support the request or is a learner, or the connection broke. After an error of the
+// does not support the request, is a learner or lacks the revision, or the connection broke. After an error of the
 // sink, they would continue behind the pairs that it has refused.
-func canGoOn(ctx context.Context, err error) bool {
+func (r *reading) canGoOn(ctx context.Context, err error) bool {
 	if _, fromSink := errors.AsType[*sinkError](err); fromSink {
+		return false
+	}
+	if r.behind(err) || r.outrun(err) {
+		return true
+	}
+	if r.StreamOnly {
 		return false
 	}
 	if errors.Is(rpctypes.Error(err), rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)) {
@@ -151,7 +157,7 @@ func (r *reading) head(ctx context.Context) error {
 		return err
 	}
 	r.dog.pat()
-	r.left = resp.Count
+	r.left, r.hasHead = resp.Count, true
 	more := false
 	if r.req.Limit > 0 && r.left > r.req.Limit {
 		r.left, more = r.req.Limit, true
@@ -170,10 +176,6 @@ func (r *reading) head(ctx context.Context) error {
 
 func (r *reading) firstPairs(ctx context.Context) (*pb.RangeResponse, error) {
 	req := proto.CloneOf(r.req)
-	if r.StreamOnly { // its failures are not logged as those of a retried call
-		req.Limit = 1
-		return r.collect(ctx, req, grpc.WaitForReady(true), recvLimit(math.MaxInt32, r.MaxRecvBytes))
-	}
 	if req.Limit <= 0 || req.Limit > headPairs {
 		req.Limit = headPairs
 	}
@@ -245,7 +247,13 @@ func unlimited() grpc.CallOption { return grpc.MaxCallSendMsgSize(math.MaxInt32)
 // behind reports whether a serializable read hit a member that has not yet reached
 // the revision of the first response.
 func (r *reading) behind(err error) bool {
-	return r.req.Serializable && (r.last != nil || r.HasRevision) && errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev)
+	return r.req.Serializable && (r.hasHead || r.HasRevision) && errors.Is(rpctypes.Error(err), rpctypes.ErrFutureRev)
+}
+
+// outrun reports whether a serializable read hit a member that has compacted the revision of the first response. That
+// response may be from a member that is cut off, and still has it.
+func (r *reading) outrun(err error) bool {
+	return r.req.Serializable && r.hasHead && errors.Is(rpctypes.Error(err), rpctypes.ErrCompacted)
 }
 
 // explain converts an error of the transport into one of the client library. If the
@@ -264,37 +272,4 @@ func (r *reading) explain(ctx context.Context, err error) error {
 			"the output is complete up to that key; run the command again, or compact less often")
 	}
 	return err
-}
-
-// CollectStream reads a range with RangeStream and returns it as one response.
-// maxRecvBytes limits the size of each message; 0 means no limit.
-func CollectStream(ctx context.Context, client *clientv3.Client, req *pb.RangeRequest, maxRecvBytes int) (*pb.RangeResponse, error) {
-	if maxRecvBytes == 0 {
-		maxRecvBytes = math.MaxInt32
-	}
-	r := &reading{kv: clientv3.RetryKVClient(client)}
-	whole, err := r.collect(ctx, req, grpc.WaitForReady(true), grpc.MaxCallRecvMsgSize(maxRecvBytes))
-	if err != nil {
-		return nil, clientv3.ContextError(ctx, err)
-	}
-	return whole, nil
-}
-
-// collect asks for a range by RangeStream and returns it as one response.
-func (r *reading) collect(ctx context.Context, req *pb.RangeRequest, opts ...grpc.CallOption) (*pb.RangeResponse, error) {
-	stream, err := r.kv.RangeStream(ctx, req, opts...)
-	if err != nil {
-		return nil, err
-	}
-	whole := &pb.RangeResponse{}
-	for {
-		part, err := stream.Recv()
-		switch {
-		case errors.Is(err, io.EOF):
-			return whole, nil
-		case err != nil:
-			return nil, err
-		}
-		proto.Merge(whole, part.GetRangeResponse())
-	}
 }

@@ -74,14 +74,14 @@ func (c Config) hintFor(err error) string {
 // deniedNext returns the next step after a denied request. etcd lets every user read its own roles.
 func (c Config) deniedNext() string {
 	name, who := "USER", "your user"
-	if known := c.userName(); known != "" {
+	if known := c.UserName(); known != "" {
 		name, who = known, "user "+output.Printable(known)
 	}
 	return who + " has no role that permits this key or request; list its permissions:" + hint.Command("etcdkit", "user", "get", name, "--detail")
 }
 
-// userName returns the user of the requests, or "" if it is unknown, as with a token.
-func (c Config) userName() string {
+// UserName returns the user of the requests, or "" if it is unknown, as with a token.
+func (c Config) UserName() string {
 	if c.Auth != (Auth{}) || c.TLS.Cert == "" {
 		return c.Auth.User
 	}

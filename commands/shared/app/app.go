@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -66,6 +67,8 @@ type App struct {
 
 	allColumns bool // of tables, for --write-out wide
 	endless    bool // the user ends the command with Ctrl-C
+
+	mayLoseRevision atomic.Bool // the command has a client, and is not endless
 
 	timeLayout string // of the time before each message, "" for no time
 
@@ -181,7 +184,9 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 		noteEnd := a.note(cmd, args)
 		ctx := progress.WithWaits(cmd.Context(), func(what string) func() { return a.Waiting(longWait, "%s", what) })
 		ctx = a.withRoom(etcd.WithGivenTimeout(ctx, a.Global.CommandTimeout), cmd)
-		err := a.watchForKine(ctx, cmd, func(ctx context.Context) error { return offerIgnoreSpace(a.explain(ctx, cmd, fn(ctx, args))) })
+		err := a.watchForKine(ctx, cmd, func(ctx context.Context) error {
+			return offerIgnoreSpace(a.explain(ctx, cmd, a.readingAhead(cmd.Context(), cmd, func() error { return fn(ctx, args) })))
+		})
 		noteEnd(err)
 		a.warnOfGuesses(cmd.Flags())
 		return a.withTemplateError(err)
@@ -428,6 +433,7 @@ func (a *App) withWaiting(c etcd.Config) etcd.Config {
 
 // accept returns a new client, or closes it if it has reached another cluster than --expect-cluster-id.
 func (a *App) accept(ctx context.Context, client *clientv3.Client) (*clientv3.Client, error) {
+	a.mayLoseRevision.Store(!a.endless)
 	a.explainSlowConnection(client)
 	if err := a.checkClusterID(ctx, client); err != nil {
 		return nil, errors.Join(err, client.Close())
@@ -473,7 +479,10 @@ func (a *App) WaitLikeUpstream(cmd *cobra.Command) {
 
 // Endless marks the running command as one that the user ends with Ctrl-C, which is
 // then not an error.
-func (a *App) Endless() { a.endless = true }
+func (a *App) Endless() {
+	a.endless = true
+	a.mayLoseRevision.Store(false)
+}
 
 // TrackRunning wraps the body of a command of etcdctl or etcdutl. It stores the command in
 // running, and stops cobra from printing the errors of the body.

@@ -148,6 +148,9 @@ func (m *Mirror) differences(ctx context.Context, write func(key, value []byte) 
 	defer to.stop()
 	s, more := from.next()
 	d, dMore := to.next()
+	if !dMore && !m.DeleteExtra && etcd.Is(to.err, rpctypes.ErrPermissionDenied) { // the user may only write, so all keys are written
+		to.err = nil
+	}
 	for ; (more || dMore) && from.err == nil && to.err == nil; p.keys++ {
 		order := -1 // a key that only the source has
 		switch {
@@ -172,7 +175,13 @@ func (m *Mirror) differences(ctx context.Context, write func(key, value []byte) 
 		}
 	}
 	p.rev = from.rev
-	return p, errors.Join(m.explainRead("source", from.err), m.explainRead("destination", to.err))
+	switch {
+	case from.err != nil:
+		return p, fmt.Errorf("source: %w", m.explainRead(from.err))
+	case to.err != nil:
+		return p, &DestinationError{m.explainRead(to.err)}
+	}
+	return p, nil
 }
 
 // patience is how long a read waits for data; 0 means no limit.
@@ -183,15 +192,12 @@ func (m *Mirror) patience() time.Duration {
 	return max(m.Timeout, m.GiveUp)
 }
 
-// explainRead adds the name of the cluster to err, and ErrLost if the read timed out.
-func (m *Mirror) explainRead(what string, err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%s: %w (%s): %w", what, ErrLost, output.Duration(m.patience()), err)
+// explainRead adds ErrLost to the error of a read that timed out.
+func (m *Mirror) explainRead(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%w (%s): %w", ErrLost, output.Duration(m.patience()), err)
 	}
-	return fmt.Errorf("%s: %w", what, err)
+	return err
 }
 
 func (m *Mirror) dropExtra(ctx context.Context, extra [][]byte) error {

@@ -101,7 +101,7 @@ func (m *Mirror) send(ctx context.Context, ops []clientv3.Op) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case !canRetry(err):
-			return fmt.Errorf("destination: %w", err)
+			return &DestinationError{err}
 		case m.GiveUp > 0 && time.Since(began) > m.GiveUp:
 			return fmt.Errorf("destination: %w (%s): %w", ErrLost, output.Duration(m.GiveUp), err)
 		case !told:

@@ -10,8 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -87,7 +89,7 @@ func (m *Mirror) Prepare(ctx context.Context) (resumes bool, err error) {
 	return true, nil
 }
 
-// DestinationError is a failure to reach the destination, not the source.
+// DestinationError is a failure of the destination, not the source.
 type DestinationError struct{ Err error }
 
 func (e *DestinationError) Error() string { return "destination: " + e.Err.Error() }
@@ -98,13 +100,19 @@ func (m *Mirror) identity(ctx context.Context, client *clientv3.Client) (id uint
 	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
 	defer cancel()
 	resp, err := client.Get(ctx, m.probeKey(client), clientv3.WithCountOnly())
+	if client == m.To && etcd.Is(err, rpctypes.ErrPermissionDenied) { // the user may only write
+		var empty *clientv3.TxnResponse
+		if empty, err = client.Txn(ctx).Commit(); err == nil {
+			return empty.Header.ClusterId, empty.Header.Revision, nil
+		}
+	}
 	if err != nil {
 		return 0, 0, err
 	}
 	return resp.Header.ClusterId, resp.Header.Revision, nil
 }
 
-// probeKey returns a key that every user with permission to mirror can read.
+// probeKey returns a key in the range of the mirror.
 func (m *Mirror) probeKey(client *clientv3.Client) string {
 	prefix := m.Prefix
 	if client == m.To {
@@ -163,6 +171,7 @@ func (m *Mirror) guardLiveness(ctx context.Context, cancel context.CancelCauseFu
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
+		seen := m.seen.Load() // later changes may be copied while the answer is on its way
 		id, rev, err := m.identity(ctx, m.From)
 		switch {
 		case ctx.Err() != nil:
@@ -170,8 +179,8 @@ func (m *Mirror) guardLiveness(ctx context.Context, cancel context.CancelCauseFu
 		case err == nil && output.ID(id) != m.check.Source:
 			cancel(fmt.Errorf("%w: the source is now cluster %s", ErrCheckpoint, output.ID(id)))
 			return
-		case err == nil && rev < m.seen.Load():
-			cancel(fmt.Errorf("%w: the source is at %d, but revision %d has been copied", ErrWentBack, rev, m.seen.Load()))
+		case err == nil && rev < seen:
+			cancel(fmt.Errorf("%w: the source is at %d, but revision %d has been copied", ErrWentBack, rev, seen))
 			return
 		case err == nil:
 			if silent {
