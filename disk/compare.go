@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/text"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // Comparison compares a report with an older one.
@@ -30,8 +32,12 @@ type Change struct {
 	Noise bool `json:"noise"`
 }
 
-// MaxReport is the maximum size of an older report, in bytes.
-const MaxReport = 256 << 20
+const (
+	// MaxReport is the maximum size of an older report, in bytes.
+	MaxReport = 16 << 20
+	// maxReportValues bounds the memory of a report, in which three bytes can be a round. The longest round has 2,500 values.
+	maxReportValues = 150_000
+)
 
 // ReadReport reads a report that was written as JSON.
 func ReadReport(from io.Reader) (*Report, error) {
@@ -40,6 +46,10 @@ func ReadReport(from io.Reader) (*Report, error) {
 		return nil, fmt.Errorf("read report: %w", err)
 	}
 	raw = text.Decode(raw)
+	if bytes.Count(raw, []byte(",")) >= maxReportValues {
+		return nil, hint.With(fmt.Errorf("the file has more than %s", output.Count(maxReportValues, "value")),
+			"a comparison does not need the time series of a long report; remove them:%s", hint.Command("jq", "del(.rounds[].series)", "old.json"))
+	}
 	r := new(Report)
 	err = json.NewDecoder(bytes.NewReader(raw)).Decode(r)
 	switch {

@@ -129,7 +129,8 @@ func TestAReportReadsBack(t *testing.T) {
 	if err != nil || !bytes.Equal(b, again) {
 		t.Errorf("%v, a report changes when it is read and written", err)
 	}
-	for name, text := range map[string]string{"nothing": "", "no JSON": "p99 3 ms", "other JSON": `{"path": "/x"}`, "a list": "[]"} {
+	huge := `{"path":"/x","pattern":"fio","rounds":[{}` + strings.Repeat(",null", maxReportValues) + "]}"
+	for name, text := range map[string]string{"too many values": huge, "nothing": "", "no JSON": "p99 3 ms", "other JSON": `{"path": "/x"}`, "a list": "[]"} {
 		if _, err := ReadReport(strings.NewReader(text)); err == nil {
 			t.Errorf("%s: no error", name)
 		}

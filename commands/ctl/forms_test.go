@@ -19,16 +19,13 @@ import (
 )
 
 // show writes a response through the writer of a range, in two pieces.
-func show(t testing.TB, d cli.Dialect, f output.Format, opts getOptions, r *pb.RangeResponse) []byte {
+func show(t testing.TB, f output.Format, opts getOptions, r *pb.RangeResponse) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	tr := &tree{App: app.New("test", d, &cli.Env{Out: &out, Err: io.Discard})}
+	tr := &tree{App: app.New("test", cli.Native, &cli.Env{Out: &out, Err: io.Discard})}
 	tr.Format = f
 	w := bufio.NewWriter(&out)
-	form, err := rangeForm(tr, opts, w)
-	if err != nil {
-		t.Fatal(err)
-	}
+	form := rangeForm(tr, opts, w)
 	form.begin(&pb.RangeResponse{Header: r.Header, More: r.More, Count: r.Count})
 	for _, kv := range r.Kvs {
 		form.pair(kv)
@@ -48,27 +45,24 @@ func FuzzRangeForms(f *testing.F) {
 	f.Fuzz(func(t *testing.T, key, value []byte, create, mod, version, lease int64, id uint64, more bool, count int64) {
 		kv := &mvccpb.KeyValue{Key: key, Value: value, CreateRevision: create, ModRevision: mod, Version: version, Lease: lease}
 		r := &pb.RangeResponse{Header: &pb.ResponseHeader{ClusterId: id, MemberId: id, Revision: mod}, Kvs: []*mvccpb.KeyValue{kv, kv}, More: more, Count: count}
-		want, err := json.Marshal(r)
-		if err != nil {
-			t.Fatal(err)
+		var back pb.RangeResponse
+		if got := show(t, output.JSON, getOptions{}, r); json.Unmarshal(got, &back) != nil || !proto.Equal(&back, r) {
+			t.Errorf("json differs from the message: %s", got)
 		}
-		if got := show(t, cli.Upstream, output.JSON, getOptions{}, r); string(got) != string(want)+"\n" {
-			t.Errorf("json\n%s\nwant\n%s", got, want)
-		}
-		want, _ = proto.Marshal(r)
-		if !bytes.Equal(show(t, cli.Upstream, output.Protobuf, getOptions{}, r), want) {
+		want, _ := proto.Marshal(r)
+		if !bytes.Equal(show(t, output.Protobuf, getOptions{}, r), want) {
 			t.Error("protobuf differs from the message encoded as a whole")
 		}
-		if got := show(t, cli.Native, output.JSON, getOptions{text: true}, r); !json.Valid(got) {
+		if got := show(t, output.JSON, getOptions{text: true}, r); !json.Valid(got) {
 			t.Errorf("not json: %s", got)
 		}
 		var doc any
-		if got := show(t, cli.Native, output.YAML, getOptions{text: true}, r); yaml.Unmarshal(got, &doc) != nil {
+		if got := show(t, output.YAML, getOptions{text: true}, r); yaml.Unmarshal(got, &doc) != nil {
 			t.Errorf("not yaml: %q", got)
 		}
 		for _, f := range []output.Format{output.Simple, output.Fields} {
-			show(t, cli.Upstream, f, getOptions{}, r)
-			show(t, cli.Native, f, getOptions{null: true}, r)
+			show(t, f, getOptions{}, r)
+			show(t, f, getOptions{null: true}, r)
 		}
 	})
 }
@@ -89,7 +83,7 @@ func TestRawWritesTheBytesOfValuesAlone(t *testing.T) {
 		"keys with values": {getOptions{}, "a\n\x001\n\nb\n2\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := show(t, cli.Native, output.Simple, tc.opts, r); string(got) != tc.want {
+			if got := show(t, output.Simple, tc.opts, r); string(got) != tc.want {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -142,12 +141,9 @@ func (o *putOptions) value(stdin io.Reader, args []string) (string, error) {
 	return string(b), nil
 }
 
-// maxInput bounds a request on standard input, in bytes. etcd accepts 1.5 MiB by default, and advises against more than 10 MiB.
-const maxInput = 16 << 20
-
-// limited bounds the text of one request. It may be four times as long as the request, because of escapes.
+// limited bounds the text of one request.
 func (t *tree) limited(in io.Reader) io.Reader {
-	return cli.LimitInput(in, max(maxInput, 4*int64(min(t.Global.Conn.MaxRequestBytes, math.MaxInt32))))
+	return cli.LimitInput(in, t.Global.Conn.MaxValueInput())
 }
 
 // errNoValue means that neither the arguments nor standard input contain a value.

@@ -161,7 +161,7 @@ func (p newPassword) read(t *tree, user string) (string, error) {
 		return askNewPassword(t, user)
 	case t.upstream():
 		var word string
-		_, _ = fmt.Fscanf(io.LimitReader(t.In, maxInput), "%s", &word) // upstream also accepts an empty password
+		_, _ = fmt.Fscanf(io.LimitReader(t.In, t.Global.Conn.MaxValueInput()), "%s", &word) // upstream also accepts an empty password
 		return word, nil
 	}
 	return firstLine(t.Input())

@@ -174,7 +174,7 @@ func (o *putBackOptions) open(ctx context.Context, a *app.App, source string) (*
 	if info, err := file.Stat(); err == nil && info.Size() > keyspace.MaxDump {
 		return nil, cli.Usage(hint.With(fmt.Errorf("%s is larger than %s", source, output.Bytes(keyspace.MaxDump)), "use a snapshot instead"))
 	}
-	dump, err := keyspace.ReadDump(file)
+	dump, err := keyspace.ReadDump(file, a.Global.Conn.MaxValueInput())
 	if err != nil {
 		return nil, cli.Usage(fmt.Errorf("%s: %w", source, err))
 	}

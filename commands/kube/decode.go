@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -68,6 +67,9 @@ func (o *kubeDecodeOptions) run(ctx context.Context, a *app.App, args []string) 
 	if err != nil {
 		return err
 	}
+	if a.Format == output.Simple {
+		a.Format = output.YAML
+	}
 	return o.decodeValues(ctx, a, storedValues(cmp.Or(o.etcdKey, name), input), opener)
 }
 
@@ -93,7 +95,7 @@ func storedValues(name string, input []byte) []storedValue {
 // an error at the end.
 func (o *kubeDecodeOptions) decodeValues(ctx context.Context, a *app.App, values []storedValue, opener objects.Opener) error {
 	decode := o.decoder(ctx, values, opener)
-	var decoded []any
+	var decoded []*objects.Object
 	encrypted := false
 	for _, v := range values {
 		object, err := decode(string(v.Key), v.Value)
@@ -113,13 +115,17 @@ func (o *kubeDecodeOptions) decodeValues(ctx context.Context, a *app.App, values
 			continue
 		}
 		o.Apply(object)
-		decoded = append(decoded, object.Fields)
+		if a.Format == output.YAML && countValues(object.Fields) > maxYAMLValues {
+			return cli.Usage(hint.With(fmt.Errorf("%s has more than %s, which take too much memory as YAML",
+				output.Printable(kube.ShownKey(v.Key)), output.Count(maxYAMLValues, "value")), "add -o json"))
+		}
+		decoded = append(decoded, object)
 	}
 	var err error
 	if failed := len(values) - len(decoded); failed > 0 {
 		err = cli.CannotTell(o.advise(fmt.Errorf("%d of %s could not be decoded", failed, output.Count(len(values), "value")), encrypted))
 	}
-	return errors.Join(a.Print(objectsView(decoded)), err)
+	return errors.Join(app.Unread(printDecoded(a, decoded)), err)
 }
 
 // advise adds a hint to an error about encrypted values.
@@ -154,22 +160,39 @@ func (o *kubeDecodeOptions) decoder(ctx context.Context, values []storedValue, o
 	}
 }
 
-// objectsView shows one object as it is and several as a list, as kubectl does.
-func objectsView(decoded []any) output.Result {
-	view := objects.Fields{
-		{Name: "apiVersion", Value: "v1"}, {Name: "kind", Value: "List"}, {Name: "items", Value: append([]any{}, decoded...)},
+// maxYAMLValues bounds an object that is printed as YAML, whose library needs about a kilobyte for each value.
+const maxYAMLValues = 100_000
+
+// countValues returns the number of scalars, lists and maps in a value.
+func countValues(value any) int {
+	count := 1
+	switch value := value.(type) {
+	case objects.Fields:
+		for _, field := range value {
+			count += countValues(field.Value)
+		}
+	case []any:
+		for _, item := range value {
+			count += countValues(item)
+		}
 	}
+	return count
+}
+
+// printDecoded shows one object as it is and several as a list, as kubectl does.
+func printDecoded(a *app.App, decoded []*objects.Object) error {
 	if len(decoded) == 1 {
-		view, _ = decoded[0].(objects.Fields)
+		a.SaveMemory()
 	}
-	simple := func(w io.Writer) error { return output.YAML.Print(w, output.Result{JSON: view}) }
-	indented := func(w io.Writer) error {
-		text, err := indentedJSON(view, "")
+	list := newObjectList(a, len(decoded) == 1)
+	for _, object := range decoded {
+		text, err := list.format.object(object)
+		if err == nil {
+			err = list.write(text)
+		}
 		if err != nil {
 			return err
 		}
-		_, err = w.Write(append(text, '\n'))
-		return err
 	}
-	return output.Result{JSON: view, Other: map[output.Format]func(io.Writer) error{output.Simple: simple, output.JSON: indented}}
+	return list.End()
 }

@@ -91,13 +91,18 @@ func (l *objectList) Add(i *objects.Item) error {
 		l.skip(fmt.Errorf("print %s/%s: %w", i.GroupResource(), i.ShownName(), err))
 		return nil
 	}
+	return l.write(text)
+}
+
+// write adds the text of an object.
+func (l *objectList) write(text []byte) error {
 	lead := l.format.between
 	if l.written == 0 {
 		lead = l.format.head
 	}
 	l.written++
 	_, _ = l.w.WriteString(lead) // the writer keeps its first error
-	_, err = l.w.Write(text)
+	_, err := l.w.Write(text)
 	return err
 }
 

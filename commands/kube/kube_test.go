@@ -17,6 +17,7 @@ func TestKubeDecode(t *testing.T) {
 		encode := base64.StdEncoding.EncodeToString
 		return `{"key":"` + encode([]byte(key)) + `","value":"` + encode([]byte(value)) + `"}`
 	}
+	many := `{"kind":"W","apiVersion":"a.b/v1","a":[` + strings.Repeat("0,", 100_000) + "1]}"
 	for name, tc := range map[string]struct {
 		input string
 		args  []string
@@ -46,6 +47,8 @@ func TestKubeDecode(t *testing.T) {
 		"other JSON":   {`{"header":{"revision":3}}`, nil, 4, "", "not a Kubernetes object"},
 		"odd text":     {`{"kind":"W","apiVersion":"a.b/v1","a":"\u00ad\u007f"}`, nil, 0, "a: \"\u00ad\\x7F\"\n", ""},
 		"a long name":  {`{"kind":"W","apiVersion":"a.b/v1","` + strings.Repeat("k", 1100) + `":1}`, nil, 0, "? " + strings.Repeat("k", 1100) + "\n: 1\n", ""},
+		"many values":  {many, nil, 2, "", "add -o json"},
+		"many as JSON": {many, []string{"-o", "json"}, 0, "        1\n    ]", ""},
 		"wrong format": {secret, []string{"-o", "table"}, 2, "", "table"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -150,6 +150,12 @@ func (c Config) messageLimits() []grpc.CallOption {
 	return []grpc.CallOption{grpc.MaxCallSendMsgSize(c.sendLimit()), recvLimit(math.MaxInt32, c.MaxRecvBytes)}
 }
 
+// MaxValueInput returns how many bytes of text may describe one request. That is four times the request, because of
+// escapes. etcd accepts 1.5 MiB by default, and advises against more than 10 MiB.
+func (c Config) MaxValueInput() int64 {
+	return max(16<<20, 4*int64(min(c.MaxRequestBytes, math.MaxInt32)))
+}
+
 func (c Config) sendLimit() int {
 	if c.MaxRequestBytes > 0 {
 		return c.MaxRequestBytes

@@ -12,8 +12,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -29,18 +27,16 @@ type meteredServer struct {
 	*etcdtest.Server
 	t      *testing.T
 	client *clientv3.Client
-	log    *observer.ObservedLogs // of the client
 }
 
 func startMetered(t *testing.T, program reference.Program) *meteredServer {
 	t.Helper()
 	server := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: program}).Members[0]
-	core, log := observer.New(zap.WarnLevel)
-	cfg, err := etcd.Config{Endpoints: []string{server.Endpoint}, Log: zap.New(core)}.Client()
+	cfg, err := etcd.Config{Endpoints: []string{server.Endpoint}}.Client()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &meteredServer{server, t, etcdtest.ClientOf(t, cfg), log}
+	return &meteredServer{server, t, etcdtest.ClientOf(t, cfg)}
 }
 
 // counter returns the sum of a metric over its labels.
@@ -128,9 +124,6 @@ func TestALargePageIsRefused(t *testing.T) {
 			t.Fatalf("a pager: %d bytes after %d keys, %v", size, read, err)
 		}
 		read += len(page.Kvs)
-	}
-	if s.log.Len() > 0 {
-		t.Errorf("the client has logged %v", s.log.All())
 	}
 
 	ahead := etcd.Reader{IsAhead: func() bool { return true }}

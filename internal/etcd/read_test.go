@@ -135,7 +135,7 @@ func TestReaderReadsWhatARangeHolds(t *testing.T) {
 // A full disk can have room again at the next write. The output would then lack keys without an error.
 func TestReaderEndsAtTheFirstErrorOfItsSink(t *testing.T) {
 	c := etcdtest.Start(t, embedded.Options{Members: 1})
-	etcdtest.Fill(t, clientWith(t, c.Endpoints()[0], nil), "k", 500, 10)
+	etcdtest.Fill(t, clientWith(t, c.Endpoints()[0], nil), "k", 2000, 10)
 	full := errors.New("no space left on device")
 	for server, streams := range map[string]streams{"streams": nil, "pages": unknown} {
 		r, calls := etcd.Reader{Client: clientWith(t, c.Endpoints()[0], streams)}, 0
@@ -266,7 +266,7 @@ func TestReaderReadsALearner(t *testing.T) {
 	}})
 	voter, learner := c.Members[0], c.Members[1]
 	client := clientWith(t, voter.Endpoint(), nil)
-	etcdtest.Fill(t, client, "k", 300, 10)
+	etcdtest.Fill(t, client, "k", 1000, 10)
 	// Where the removed one led, what reaches the other before it leads is lost.
 	etcdtest.Until(t, "the second member is removed", func(ctx context.Context) bool {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
@@ -291,13 +291,13 @@ func TestReaderReadsALearner(t *testing.T) {
 	req := &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), Serializable: true}
 	etcdtest.Until(t, "the learner has all keys", func(ctx context.Context) bool {
 		keys, _, err := read(ctx, etcd.Reader{Client: clientWith(t, learner.Endpoint(), nil), Timeout: time.Minute}, req, nil)
-		return err == nil && len(keys) == 300
+		return err == nil && len(keys) == 1000
 	})
 }
 
 func TestReaderGivesUpWhenNothingArrives(t *testing.T) {
 	c := etcdtest.Start(t, embedded.Options{Members: 1})
-	etcdtest.Fill(t, clientWith(t, c.Endpoints()[0], nil), "k", 100, 10)
+	etcdtest.Fill(t, clientWith(t, c.Endpoints()[0], nil), "k", 1000, 10)
 	stuck := func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 		if strings.HasSuffix(method, "RangeStream") {
 			<-ctx.Done()
@@ -309,5 +309,33 @@ func TestReaderGivesUpWhenNothingArrives(t *testing.T) {
 	_, _, err := read(t.Context(), etcd.Reader{Client: client, Timeout: 2 * time.Second}, &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}, nil)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("error %v", err)
+	}
+}
+
+// A member that is cut off lacks the newer revisions, and still has those that the others have compacted.
+func TestASerializableReadFindsTheMemberWithItsRevision(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{Members: 1}).Endpoints()[0]
+	etcdtest.Fill(t, clientWith(t, endpoint, nil), "k", 3000, 10)
+	for _, refusal := range []error{rpctypes.ErrGRPCFutureRev, rpctypes.ErrGRPCCompacted} {
+		for _, streamOnly := range []bool{false, true} {
+			requests := 0 // every second one reaches the other member
+			unary := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+				if requests++; requests%2 == 0 {
+					return refusal
+				}
+				return invoke(ctx, method, req, reply, cc, opts...)
+			}
+			stream := func(context.Context, *grpc.StreamDesc, *grpc.ClientConn, string, grpc.Streamer, ...grpc.CallOption) (grpc.ClientStream, error) {
+				return nil, refusal
+			}
+			options := []grpc.DialOption{grpc.WithChainUnaryInterceptor(unary), grpc.WithChainStreamInterceptor(stream)}
+			client := etcdtest.ClientOf(t, clientv3.Config{Endpoints: []string{endpoint, faultproxy.NewTCP(t, endpoint).Addr()}, DialOptions: options})
+			req := &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), Serializable: true}
+			keys, _, err := read(t.Context(), etcd.Reader{Client: client, Timeout: time.Minute, StreamOnly: streamOnly}, req, nil)
+			if err != nil || len(keys) != 3000 {
+				t.Errorf("%v, only streams: %t: %d keys, %v", refusal, streamOnly, len(keys), err)
+			}
+		}
 	}
 }

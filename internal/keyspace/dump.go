@@ -59,11 +59,29 @@ func IsDump(file io.ReaderAt) bool {
 	return bytes.HasPrefix(bytes.TrimSpace(head), []byte("{"))
 }
 
-// ReadDump reads the output of one or several commands. Its errors contain no value.
-func ReadDump(r io.Reader) (*Dump, error) {
-	d := &Dump{}
-	for in := json.NewDecoder(asUTF8(r)); ; {
+// dumpDecoder reads a dump, and at most limit further bytes for each pair or other field.
+type dumpDecoder struct {
+	*json.Decoder
+	input *io.LimitedReader
+	limit int64
+}
+
+// More begins the next pair or field, and reports whether there is one.
+func (d *dumpDecoder) More() bool {
+	d.input.N = d.limit
+	return d.Decoder.More()
+}
+
+// ReadDump reads the output of one or several commands. It refuses a pair whose text is much longer than
+// maxPair bytes, before that takes memory. Its errors contain no value.
+func ReadDump(r io.Reader, maxPair int64) (*Dump, error) {
+	d, input := &Dump{}, &io.LimitedReader{R: asUTF8(r), N: maxPair}
+	for in := (&dumpDecoder{json.NewDecoder(input), input, maxPair}); ; {
 		err := d.readResponse(in)
+		if err != nil && input.N == 0 {
+			return nil, hint.With(fmt.Errorf("%w: it has a value of more than %s after %s", ErrDump, output.Bytes(maxPair), output.Count(len(d.records), "key")),
+				"if the cluster accepts such a value, raise --max-request-bytes")
+		}
 		if err == io.EOF { //nolint:errorlint // only the bare EOF is an end
 			break
 		}
@@ -85,7 +103,7 @@ func ReadDump(r io.Reader) (*Dump, error) {
 }
 
 // readResponse reads one JSON object. It returns io.EOF only before its beginning.
-func (d *Dump) readResponse(in *json.Decoder) error {
+func (d *Dump) readResponse(in *dumpDecoder) error {
 	first, err := in.Token()
 	if err != nil {
 		return err
@@ -105,7 +123,7 @@ func (d *Dump) readResponse(in *json.Decoder) error {
 	return nil
 }
 
-func (d *Dump) readField(in *json.Decoder) error {
+func (d *Dump) readField(in *dumpDecoder) error {
 	name, err := in.Token()
 	switch {
 	case err != nil:

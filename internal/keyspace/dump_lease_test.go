@@ -13,7 +13,7 @@ func TestADumpKeepsALeaseThatJqHasRounded(t *testing.T) {
 		`"lease_hex":"694da2e4ef1b9005"`:                             0, // removed on purpose
 		`"lease":7`:                                                  7,
 	} {
-		d, err := ReadDump(strings.NewReader(`{"kvs":[{"key":"YQ==","value":"YQ==",` + fields + `}]}`))
+		d, err := ReadDump(strings.NewReader(`{"kvs":[{"key":"YQ==","value":"YQ==",`+fields+`}]}`), 1<<20)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,7 +22,7 @@ func TestADumpIsReadAsPeopleSaveIt(t *testing.T) {
 		"from PowerShell": wide,
 		"of two commands": `{"kvs":[{"key":"YQ==","value":"MA=="}]}` + "\n{}\n" + twoKeys,
 	} {
-		d, err := keyspace.ReadDump(strings.NewReader(text))
+		d, err := keyspace.ReadDump(strings.NewReader(text), 1<<20)
 		if err != nil || !keyspace.IsDump(strings.NewReader(text)) {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -36,7 +36,7 @@ func TestADumpIsReadAsPeopleSaveIt(t *testing.T) {
 		}
 	}
 	for n := range len(twoKeys) - 1 {
-		if _, err := keyspace.ReadDump(strings.NewReader(twoKeys[:n])); !errors.Is(err, keyspace.ErrDump) {
+		if _, err := keyspace.ReadDump(strings.NewReader(twoKeys[:n]), 1<<20); !errors.Is(err, keyspace.ErrDump) {
 			t.Errorf("cut after %d bytes: got %v", n, err)
 		}
 	}
@@ -45,8 +45,24 @@ func TestADumpIsReadAsPeopleSaveIt(t *testing.T) {
 func FuzzReadDump(f *testing.F) {
 	f.Add([]byte(twoKeys))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if _, err := keyspace.ReadDump(bytes.NewReader(text)); err != nil && !errors.Is(err, keyspace.ErrDump) {
+		if _, err := keyspace.ReadDump(bytes.NewReader(text), 1<<20); err != nil && !errors.Is(err, keyspace.ErrDump) {
 			t.Errorf("got %v", err)
 		}
 	})
+}
+
+func TestAHugeValueInADumpIsRefusedUnread(t *testing.T) {
+	t.Parallel()
+	const limit = 1 << 12
+	pair := func(bytes int) string { return `{"key":"YQ==","value":"` + strings.Repeat("QUFB", bytes/4) + `"}` }
+	if _, err := keyspace.ReadDump(strings.NewReader(`{"kvs":[`+strings.Repeat(pair(limit-40)+",", 50)+pair(4)+`]}`), limit); err != nil {
+		t.Errorf("many values within the limit: %v", err)
+	}
+	for _, text := range []string{`{"kvs":[` + pair(100*limit) + `]}`, `{"header":` + pair(100*limit) + `}`} {
+		in := strings.NewReader(text)
+		_, err := keyspace.ReadDump(in, limit)
+		if !errors.Is(err, keyspace.ErrDump) || !strings.Contains(err.Error(), "a value of more than") || in.Len() < 90*limit {
+			t.Errorf("%.10s: %v, with %d bytes unread", text, err, in.Len())
+		}
+	}
 }

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/etcd/mirror"
@@ -253,5 +255,47 @@ func TestAMirrorReconnectsOrEnds(t *testing.T) {
 	defer cancel()
 	if err := m.Run(ctx); errors.Is(err, mirror.ErrLost) || ctx.Err() == nil {
 		t.Errorf("ended with %v before its context", err)
+	}
+}
+
+// The watch may be at a near member, and the question for the revision at a distant one.
+func TestALateAnswerIsNoRestoredSource(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	put(t, p.from, "a/1", "1")
+	answers, pass := make(chan struct{}), make(chan struct{})
+	delay := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		err := invoke(ctx, method, req, reply, cc, opts...)
+		if r, _ := req.(*pb.RangeRequest); r.GetCountOnly() {
+			select {
+			case answers <- struct{}{}:
+				<-pass
+			case <-ctx.Done():
+			}
+		}
+		return err
+	}
+	m := p.mirror()
+	if _, err := m.Prepare(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	m.From = etcdtest.ClientOf(t, clientv3.Config{Endpoints: p.from.Endpoints(), DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(delay)}})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- m.Run(ctx) }()
+	<-answers
+	for _, value := range []string{"2", "3"} { // the mirror has noted the first when it copies the second
+		put(t, p.from, "a/1", value)
+		p.same()
+	}
+	pass <- struct{}{}
+	select {
+	case err := <-done:
+		t.Errorf("ended with %v", err)
+	case <-answers:
+		cancel()
+		close(pass)
+		<-done
 	}
 }
