@@ -111,7 +111,7 @@ func (d *Dump) readResponse(in *dumpDecoder) error {
 	if first != json.Delim('{') {
 		return ErrDump
 	}
-	for in.More() && err == nil {
+	for err == nil && in.More() {
 		err = d.readField(in)
 	}
 	if err == nil {
