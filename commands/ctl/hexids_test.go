@@ -86,7 +86,7 @@ func TestJSONIsEncodedOnce(t *testing.T) {
 	for name, run := range map[string]func() error{
 		"watch": func() error { return (&watchView{t: tr}).print(watched) },
 		"del":   func() error { return tr.print(tr.delResult(&pb.DeleteRangeResponse{PrevKvs: ranged.Kvs})) },
-		"get":   func() error { show(t, cli.Native, output.JSON, getOptions{}, ranged); return nil },
+		"get":   func() error { show(t, output.JSON, getOptions{}, ranged); return nil },
 	} {
 		allocations := testing.AllocsPerRun(3, func() {
 			if err := run(); err != nil {

@@ -31,8 +31,9 @@ Other resources, and the providers aesgcm and KMS, also need its --etcd-key.
 The values in Secrets are replaced by their size, such as "<13 bytes>", and so are
 all their annotations, which may have a copy of them.
 
-Exit codes: 0 decoded; 2 wrong usage; 4 a value is encrypted, damaged or not a
-Kubernetes object; the others are printed.`
+Exit codes: 0 decoded; 2 wrong usage, or an object of more than 50,000 values
+without -o json; 4 a value is encrypted, damaged or not a Kubernetes object; the
+others are printed.`
 
 type kubeDecodeOptions struct {
 	ShownFields
@@ -161,7 +162,7 @@ func (o *kubeDecodeOptions) decoder(ctx context.Context, values []storedValue, o
 }
 
 // maxYAMLValues bounds an object that is printed as YAML, whose library needs about a kilobyte for each value.
-const maxYAMLValues = 100_000
+const maxYAMLValues = 50_000
 
 // countValues returns the number of scalars, lists and maps in a value.
 func countValues(value any) int {
@@ -181,9 +182,6 @@ func countValues(value any) int {
 
 // printDecoded shows one object as it is and several as a list, as kubectl does.
 func printDecoded(a *app.App, decoded []*objects.Object) error {
-	if len(decoded) == 1 {
-		a.SaveMemory()
-	}
 	list := newObjectList(a, len(decoded) == 1)
 	for _, object := range decoded {
 		text, err := list.format.object(object)

@@ -17,7 +17,7 @@ func TestKubeDecode(t *testing.T) {
 		encode := base64.StdEncoding.EncodeToString
 		return `{"key":"` + encode([]byte(key)) + `","value":"` + encode([]byte(value)) + `"}`
 	}
-	many := `{"kind":"W","apiVersion":"a.b/v1","a":[` + strings.Repeat("0,", 100_000) + "1]}"
+	many := `{"kind":"W","apiVersion":"a.b/v1","a":[` + strings.Repeat("0,", 50_000) + "1]}"
 	for name, tc := range map[string]struct {
 		input string
 		args  []string

@@ -138,7 +138,7 @@ func TestAMirrorNeedsOnlyThePermissionToWriteAtItsDestination(t *testing.T) {
 	etcdtest.EnableAuth(t, to.Client, "pw", etcdtest.User{Name: "copier", Password: "pw", Prefix: "/other/"})
 	to.Client = etcdtest.ClientOf(t, clientv3.Config{Endpoints: []string{to.Endpoint}, Username: "root", Password: "pw"})
 	grant := func(permission string) {
-		wantOutcome(t, to.Run("role", "grant-permission", "copier", permission, "/app/", "--prefix", "--user", "root:pw"), 0)
+		wantOutcome(t, to.Run("role", "grant-permission", "role-copier", permission, "/app/", "--prefix", "--user", "root:pw"), 0)
 	}
 	const login = "--dest-user=copier:pw"
 	next := "--endpoints=" + to.Endpoint + " --user=copier user get copier"

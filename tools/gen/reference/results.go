@@ -55,7 +55,6 @@ func resultTitles() map[string][]string {
 		"job/remove.go":                {"job remove"},
 		"disk/check.go":                {"disk check"},
 		"shared/histories/view.go":     {"kube history"},
-		"kube/decode.go":               {undocumented, undocumented},
 		"kube/diff_view.go":            {"kube diff", "kube diff --summary"},
 		"kube/du.go":                   {"kube du"},
 		"kube/extract.go":              {"kube extract"},
