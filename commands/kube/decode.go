@@ -182,6 +182,9 @@ func countValues(value any) int {
 
 // printDecoded shows one object as it is and several as a list, as kubectl does.
 func printDecoded(a *app.App, decoded []*objects.Object) error {
+	if len(decoded) == 1 { // it may be large
+		a.SaveMemory()
+	}
 	list := newObjectList(a, len(decoded) == 1)
 	for _, object := range decoded {
 		text, err := list.format.object(object)
