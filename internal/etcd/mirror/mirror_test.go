@@ -296,6 +296,8 @@ func TestALateAnswerIsNoRestoredSource(t *testing.T) {
 	case <-answers:
 		cancel()
 		close(pass)
-		<-done
+		if err := <-done; !errors.Is(err, context.Canceled) {
+			t.Errorf("ended with %v", err)
+		}
 	}
 }
