@@ -24,8 +24,8 @@ const giveUpAfter = 700 * time.Millisecond
 type Patience struct {
 	limit time.Duration
 	begin sync.Once
-	over  context.Context
-	end   context.CancelFunc
+	over  chan struct{}
+	end   func() // closes over
 }
 
 // NewPatience returns a Patience whose time begins when a connection first fails. It returns nil for a limit of 0.
@@ -33,9 +33,8 @@ func NewPatience(limit time.Duration) *Patience {
 	if limit == 0 {
 		return nil
 	}
-	p := &Patience{limit: limit}
-	p.over, p.end = context.WithCancel(context.Background())
-	return p
+	over := make(chan struct{})
+	return &Patience{limit: limit, over: over, end: sync.OnceFunc(func() { close(over) })}
 }
 
 // Limit returns the whole time of p.
@@ -48,15 +47,24 @@ func (p *Patience) Limit() time.Duration {
 
 // await returns when p is over, or at once if the connection fails for a mistake. It returns an error if ctx ends first.
 func (p *Patience) await(ctx context.Context, hasMistake func(context.Context) bool) error {
-	if p == nil || p.over.Err() != nil || hasMistake(ctx) {
+	if p == nil || p.isOver() || hasMistake(ctx) {
 		return ctx.Err()
 	}
 	p.begin.Do(func() { time.AfterFunc(p.limit, p.end) })
 	select {
-	case <-p.over.Done():
+	case <-p.over:
 		return sleep.For(ctx, giveUpAfter) // the other members may be about to start, too
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+func (p *Patience) isOver() bool {
+	select {
+	case <-p.over:
+		return true
+	default:
+		return false
 	}
 }
 
