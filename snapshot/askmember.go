@@ -58,9 +58,9 @@ func (c *candidate) askAboutChanges(ctx context.Context, newest, oldest []*mvccp
 	switch {
 	case err == nil && len(resp.Kvs) == 1 && sameChange(last, resp.Kvs[0]):
 		return same, ""
-	case err == nil:
+	case err == nil && (len(resp.Kvs) != 1 || !mayBeZeroed(last, resp.Kvs[0])):
 		return another, fmt.Sprintf("revision %d contains a different change", last.ModRevision)
-	case errors.Is(err, rpctypes.ErrCompacted):
+	case err == nil, errors.Is(err, rpctypes.ErrCompacted):
 		return c.compareNow(ctx, append(newest, oldest...))
 	}
 	return unproven, ""
@@ -141,7 +141,7 @@ func (c *candidate) compareNow(ctx context.Context, changes []*mvccpb.KeyValue) 
 		case len(kvs) == 0 || kvs[0].GetModRevision() != changes[i].GetModRevision(): // changed since
 		case sameChange(changes[i], kvs[0]):
 			return same, ""
-		default:
+		case !mayBeZeroed(changes[i], kvs[0]):
 			return another, fmt.Sprintf("revision %d contains a different change", kvs[0].GetModRevision())
 		}
 	}
@@ -149,6 +149,14 @@ func (c *candidate) compareNow(ctx context.Context, changes []*mvccpb.KeyValue) 
 }
 
 func sameChange(a, b *mvccpb.KeyValue) bool {
-	return a.GetCreateRevision() == b.GetCreateRevision() && a.GetModRevision() == b.GetModRevision() &&
-		a.GetVersion() == b.GetVersion() && bytes.Equal(a.GetValue(), b.GetValue())
+	return sameRevisions(a, b) && bytes.Equal(a.GetValue(), b.GetValue())
+}
+
+func sameRevisions(a, b *mvccpb.KeyValue) bool {
+	return a.GetCreateRevision() == b.GetCreateRevision() && a.GetModRevision() == b.GetModRevision() && a.GetVersion() == b.GetVersion()
+}
+
+// mayBeZeroed reports whether a disk may have caused the difference between two changes. That is no evidence of another history.
+func mayBeZeroed(a, b *mvccpb.KeyValue) bool {
+	return sameRevisions(a, b) && len(a.GetValue()) == len(b.GetValue()) && (mvccdb.HasZeroBlock(a.GetValue()) || mvccdb.HasZeroBlock(b.GetValue()))
 }

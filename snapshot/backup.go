@@ -41,7 +41,7 @@ func Backup(ctx context.Context, src Source, repo store.Store, opts BackupOption
 	if err != nil {
 		return o, err
 	}
-	o.Saved, err = Save(ctx, src, repo, opts.SaveOptions)
+	o.Saved, err = src.sparingDamage(ctx, opts.SaveOptions, func(src Source, opts SaveOptions) (*Saved, error) { return Save(ctx, src, repo, opts) })
 	if err != nil {
 		return o, err
 	}
@@ -64,9 +64,9 @@ func Backup(ctx context.Context, src Source, repo store.Store, opts BackupOption
 }
 
 func (o *Outcome) prune(ctx context.Context, repo store.Store, opts BackupOptions) {
-	own := o.Manifest.Name
+	own := []string{o.Manifest.Name, o.spared}
 	if o.Unchanged {
-		own = ""
+		own = nil
 	}
 	var err error
 	o.Pruned, err = retention.Prune(ctx, repo, retention.PruneOptions{

@@ -165,7 +165,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 		return nil, err
 	}
 	m.SnapshotBytes, m.SnapshotSHA256 = plain.Size, plain.Sum
-	c.dropReplaced(ctx)
+	c.markReplaced(ctx)
 	if put.stored != nil {
 		put.stored(ctx, c, m)
 	}

@@ -49,9 +49,9 @@ func (s *Saved) examine(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("check the snapshot: %w", err)
 	}
-	zeroed, err := examineDatabase(ctx, m, db)
+	s.zeroed, err = examineDatabase(ctx, m, db)
 	if err == nil {
-		s.zeroed, err = dropReplacedIn(ctx, db, zeroed)
+		err = markReplacedIn(ctx, db, s.zeroed)
 	}
 	return err
 }

@@ -238,7 +238,11 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		err = saved.setLineage(k.earlier)
 	}
 	if err == nil {
-		saved.judgeZeros(saved.previousOf(k.earlier.backups))
+		previous := saved.previousOf(k.earlier.backups)
+		if previous == nil {
+			previous = k.inheritedDamage(ctx, saved)
+		}
+		saved.judgeZeros(previous)
 		k.storeFiles(ctx, saved)
 		err = repository.WriteRecord(ctx, k.repo, m.ClusterID+"/"+m.Name+repository.ManifestSuffix, m)
 	}

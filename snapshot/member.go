@@ -75,7 +75,7 @@ type candidate struct {
 
 	unexamined string               // why its snapshot was not examined
 	flawless   *mvccdb.Flawless     // set if its snapshot has passed a fullCheck
-	zeroed     *mvccdb.ZeroedValues // the live values with zeros in its snapshot; nil if they are unknown
+	zeroed     *mvccdb.ZeroedValues // the values with zeros in its snapshot; nil if they are unknown
 	replaced   bool                 // after the snapshot, it answered with older data, or for another cluster
 	after      position             // of the cluster, after the snapshot and after the earlier backups were read
 }

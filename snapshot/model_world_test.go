@@ -211,6 +211,7 @@ type simulation struct {
 	savedAfter map[string]string // the backup before each one, if its writer has seen it
 
 	emptied emptiedTruth
+	zeroed  *mvccdb.ZeroedValues // in the next snapshot; only the model of zeros has values
 
 	now      *state
 	states   []*state
@@ -360,7 +361,7 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 	s.must(err)
 	k.earlier = k.readEarlier(ctx, &candidate{client: member{s: s}}, m)
 	s.answer(&k.earlier, quorum)
-	saved := &Saved{Manifest: m, before: k.listing, supersede: opts.Supersede}
+	saved := &Saved{Manifest: m, before: k.listing, supersede: opts.Supersede, zeroed: s.zeroed}
 	if quorum {
 		saved.after.index = m.AppliedIndex
 	}

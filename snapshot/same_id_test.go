@@ -70,7 +70,7 @@ func saveAndPrune(ctx context.Context, t *testing.T, src snapshot.Source, repo s
 	}
 	t.Logf("%s: lineage %s, joined %v, unproven %q, %q", saved.Manifest.Name, saved.Manifest.Lineage, saved.Manifest.Joined, saved.Manifest.Unproven, saved.Warnings)
 	_, err = retention.Prune(ctx, repo, retention.PruneOptions{
-		Policy: policy, Cluster: saved.Manifest.ClusterID, Saved: saved.Manifest, Own: saved.Manifest.Name, Now: time.Now,
+		Policy: policy, Cluster: saved.Manifest.ClusterID, Saved: saved.Manifest, Own: []string{saved.Manifest.Name}, Now: time.Now,
 	})
 	if err != nil {
 		t.Fatal(err)

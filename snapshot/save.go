@@ -165,8 +165,10 @@ type Saved struct {
 	logged    string              // lineage whose log of changes leads to the snapshot
 	lastBase  *repository.Backup  // see keeper.hiddenBase
 
-	zeroed       *mvccdb.ZeroedValues // see candidate
-	destroyedKey []byte               // that of the first destroyed value
+	zeroed       *mvccdb.ZeroedValues       // see candidate
+	destroyedKey []byte                     // that of the first destroyed value
+	damage       *repository.DestroyedError // of the first save of sparingDamage, if other members were asked
+	spared       string                     // the name of that backup, if this is the second one
 
 	acceptsAll  bool // supersede had timeline.AllLosses
 	isWriteOnly bool // the credentials cannot read the earlier backups

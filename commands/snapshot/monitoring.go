@@ -72,6 +72,12 @@ func backupMetrics(o outcome, start, end time.Time, ok bool) []metricsfile.Gauge
 		quorum = 1
 	}
 	gauges = append(gauges, metricsfile.One("etcdkit_backup_quorum", "1 if the last backup was taken from a member with quorum, else 0.", quorum))
+	if member := o.DamagedMember(); member != "" {
+		gauges = append(gauges, metricsfile.Gauge{
+			Name: "etcdkit_backup_member_intact", Help: "0 for a member in which the last run found a destroyed value that another member has intact.",
+			Samples: []metricsfile.Sample{{Labels: map[string]string{"member": member}}},
+		})
+	}
 	if !o.counts {
 		return gauges
 	}

@@ -77,9 +77,15 @@ func TestADeletionThatSpansBackupsNamesBoth(t *testing.T) {
 // zeroBlockAfter restarts the member with a block of zeros after each copy of a marker in its database.
 func (g *generation) zeroBlockAfter(marker string) {
 	g.t.Helper()
-	const block = 4096
 	g.Members[0].Kill()
-	name := filepath.Join(g.Members[0].DataDir, "member", "snap", "db")
+	g.zeroBlockIn(g.Members[0], marker)
+	g.Start()
+}
+
+func (g *generation) zeroBlockIn(m *etcdtest.Server, marker string) {
+	g.t.Helper()
+	const block = 4096
+	name := filepath.Join(m.DataDir, "member", "snap", "db")
 	db := must(os.ReadFile(name))(g.t)
 	for _, at := range regexp.MustCompile(marker).FindAllIndex(db, -1) {
 		clear(db[(at[0]/block+2)*block:][:block])
@@ -87,7 +93,6 @@ func (g *generation) zeroBlockAfter(marker string) {
 	if err := os.WriteFile(name, db, 0o600); err != nil {
 		g.t.Fatal(err)
 	}
-	g.Start()
 }
 
 func TestADestroyedValueFailsTheSaveUntilItIsPutBack(t *testing.T) {

@@ -65,7 +65,9 @@ func savedResult(o outcome) output.Result {
 			Foreign     bool              `json:"foreignRepository,omitempty"` // it had only backups of other clusters
 			Pruned      *retention.Pruned `json:"pruned,omitempty"`
 			LockedUntil time.Time         `json:"lockedUntil,omitzero"` // the end of the lock of --lock-until
-		}{m, repository.ShortID(m.Name), o.Unchanged, o.NewRepository, o.ForeignRepository, o.Pruned, o.lockedUntil},
+			// DamagedMember has a destroyed value that another member has intact. This backup is from such another member, unless that save has failed.
+			DamagedMember string `json:"damagedMember,omitempty"`
+		}{m, repository.ShortID(m.Name), o.Unchanged, o.NewRepository, o.ForeignRepository, o.Pruned, o.lockedUntil, o.DamagedMember()},
 		Routine: true,
 		Simple: func(w io.Writer) {
 			if o.Unchanged {

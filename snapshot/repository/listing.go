@@ -182,11 +182,11 @@ func (l *Listing) Clusters() []string {
 	return sortedKeys(ids)
 }
 
-// Times returns the times in the names of all backups except one.
-func (l *Listing) Times(except string) []time.Time {
+// Times returns the times in the names of all backups except some.
+func (l *Listing) Times(except ...string) []time.Time {
 	var times []time.Time
 	for _, o := range l.Manifests {
-		if o.Base != except {
+		if !slices.Contains(except, o.Base) {
 			times = append(times, o.At)
 		}
 	}

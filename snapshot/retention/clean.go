@@ -33,7 +33,7 @@ type CleanOptions struct {
 	DryRun     bool
 	Force      bool // delete by age even if the time is uncertain
 
-	own string // backup made by this run, whose time does not confirm the clock
+	own []string // backups made by this run, whose times do not confirm the clock
 }
 
 // Clean removes leftovers: unfinished uploads, and data without a manifest. Those of a dead
@@ -90,7 +90,7 @@ func (c *cleaner) time(ctx context.Context) storageClock {
 		c.clock = &storageClock{}
 		c.clock.now, c.clock.err = repository.StorageNow(ctx, c.Repo, c.opts.Now(), c.opts.Force)
 		if c.clock.err == nil && !c.opts.Force {
-			c.clock.err = checkSilence("", c.Times(c.opts.own), c.clock.now, shortestLeftover)
+			c.clock.err = checkSilence("", c.Times(c.opts.own...), c.clock.now, shortestLeftover)
 		}
 	}
 	return *c.clock

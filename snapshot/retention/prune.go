@@ -22,7 +22,7 @@ type PruneOptions struct {
 	Continued    bool                 // also prune the clusters that Cluster continues
 	Lineage      string               // "" means the current history of each cluster. A lineage of an earlier history selects all of that history
 	Saved        *repository.Manifest // if set, prune the history of this backup, which this run has just saved or found unchanged
-	Own          string               // backup made by this run, whose time does not confirm the clock
+	Own          []string             // backups made by this run, whose times do not confirm the clock
 	IsConfigured bool                 // the repository has stored rules, to which the flags of a printed command would add
 	DryRun       bool
 	Force        bool // delete even if the time is uncertain

@@ -184,7 +184,7 @@ func TestASavePostponesPruningAtMostTwice(t *testing.T) {
 		for i, days := range []time.Duration{3, 7, 30} {
 			time.Sleep(days * 24 * time.Hour)
 			m := s.Add(t, 0, nil)
-			p, err := Prune(t.Context(), s, PruneOptions{Last: 1, Saved: m, Own: m.Name, Now: time.Now})
+			p, err := Prune(t.Context(), s, PruneOptions{Last: 1, Saved: m, Own: []string{m.Name}, Now: time.Now})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -132,8 +132,8 @@ func (p *Pruned) keepLogs(clusters []*decider, silent silences, unsure error) {
 
 // runTimes returns when the cluster was saved or found unchanged, except by this run.
 func (d *decider) runTimes() []time.Time {
-	times, seen := d.Times(d.Own), d.Seen
-	if d.Saved != nil && d.Own == "" && len(seen) > 0 { // this run has written the last record
+	times, seen := d.Times(d.Own...), d.Seen
+	if d.Saved != nil && len(d.Own) == 0 && len(seen) > 0 { // this run has written the last record
 		seen = seen[:len(seen)-1]
 	}
 	for _, o := range seen {

@@ -120,8 +120,21 @@ func (d *decider) applyRules(inside []*repository.Backup) []*Decision {
 		if d.hold.Keeps(decision.Backup.Order()) {
 			decision.keepFor("kept until " + output.Time(d.hold.Until) + " for a second try of the restore")
 		}
+		if d.isIntactForHeir(decision.Backup) {
+			decision.keepFor("last before a value was destroyed")
+		}
 	}
 	return decisions
+}
+
+// isIntactForHeir reports whether the successor has inherited a destroyed value that a backup has intact. The manifests of the
+// successor name that backup until the grace after the repair has ended.
+func (d *decider) isIntactForHeir(b *repository.Backup) bool {
+	if d.heir == nil {
+		return false
+	}
+	latest := d.heir.view.Timeline.Current().Latest(false)
+	return latest != nil && slices.ContainsFunc(latest.Destroyed, func(v timeline.DestroyedValue) bool { return v.IntactIn == b.Name })
 }
 
 // splitWithLater is Split for the backups of several clusters in a row. It ignores ByMember, because no old member saves again.
@@ -166,7 +179,7 @@ func (d *decider) isOutlived() bool {
 	}
 	drainedAfter := d.view.Timeline.Current().DrainedAfter()
 	precedesDrain := func(b *repository.Backup) bool { return b.Name == drainedAfter }
-	if d.view.Timeline.Current().Wipe() != nil || slices.ContainsFunc(d.inside, precedesDrain) {
+	if d.view.Timeline.Current().Wipe() != nil || slices.ContainsFunc(d.inside, precedesDrain) || slices.ContainsFunc(d.inside, d.isIntactForHeir) {
 		return false
 	}
 	isVerified := func(b *repository.Backup) bool { return b.Good() && b.VerifiedDeep() }

@@ -11,6 +11,8 @@ type DestroyedValue struct {
 	Revision int64 `json:"revision"` // that has written the value
 	// IntactIn is the name of the last backup from before the damage was found. It is missing if the writer knew none.
 	IntactIn string `json:"intactIn,omitempty"`
+	// IntactCluster is the ID of the cluster of that backup, if a restore has changed the ID since.
+	IntactCluster string `json:"intactCluster,omitempty"`
 	// RepairedAt is the time of the first backup without the damage. It is missing if this backup has it.
 	RepairedAt time.Time `json:"repairedAt,omitzero"`
 }
