@@ -195,6 +195,19 @@ func TestASavePostponesPruningAtMostTwice(t *testing.T) {
 	})
 }
 
+func TestTheFirstBackupOfARunDoesNotHideAPause(t *testing.T) {
+	t.Parallel()
+	s := repositorytest.New()
+	for hours := range 12 {
+		s.Add(t, time.Duration(1000+hours)*time.Hour, nil)
+	}
+	first, second := s.Add(t, time.Minute, nil), s.Add(t, 0, nil)
+	p, err := Prune(t.Context(), s, PruneOptions{Last: 1, Saved: second, Own: []string{second.Name, first.Name}, Now: time.Now})
+	if err != nil || dooms(p.Decisions) {
+		t.Errorf("pruning is not postponed: %v", err)
+	}
+}
+
 // The backups of a cluster that is no longer saved are kept, with the command that deletes them.
 func TestTheBackupsOfAnAbandonedClusterAreKept(t *testing.T) {
 	t.Parallel()
