@@ -24,6 +24,9 @@ const (
 	corruptSuffix = ".corrupt"  // it may have wrong data
 )
 
+// errWorseValues is the Doubt about a snapshot with a destroyed value, until SaveFile can word it.
+var errWorseValues = errors.New("the file may have a value intact that is now destroyed")
+
 // doubt says why a snapshot must not replace a file. In its text, "it" is the file.
 type doubt struct {
 	kind doubtKind
@@ -81,8 +84,7 @@ func (s *Saved) chooseFile(ctx context.Context, c *candidate, name string) (*old
 			continue
 		}
 		if f.hasBetterValues(s) {
-			destroyed, _ := errors.AsType[*repository.DestroyedError](s.CheckValues())
-			s.Doubt = cmp.Or(s.Doubt, hint.With(fmt.Errorf("%s was not replaced: %w", name, destroyed), "%s", destroyed.Advice(name)))
+			s.Doubt = cmp.Or(s.Doubt, errWorseValues)
 			return &oldFile{name: name + corruptSuffix}, nil
 		}
 		return f, nil

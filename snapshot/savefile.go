@@ -23,6 +23,15 @@ import (
 // is stored beside the file, as Saved.Path and Saved.Doubt say. Temporary files that killed runs left behind for the same
 // name are removed first.
 func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*Saved, error) {
+	saved, err := src.sparingDamage(ctx, opts, func(src Source, opts SaveOptions) (*Saved, error) { return saveFile(ctx, src, name, opts) })
+	if err == nil && errors.Is(saved.Doubt, errWorseValues) { // only now is it known which members have the damage
+		destroyed, _ := errors.AsType[*repository.DestroyedError](saved.CheckValues())
+		saved.Doubt = hint.With(fmt.Errorf("%s was not replaced: %w", name, destroyed), "%s", destroyed.Advice(name))
+	}
+	return saved, err
+}
+
+func saveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*Saved, error) {
 	if opts.Include.isSet() {
 		return nil, errIncludeTarget()
 	}

@@ -84,6 +84,8 @@ func TestBackupsAreSignedAndTrusted(t *testing.T) {
 		{"secrets scan " + file + " --trust " + other, 4, "not signed by a trusted key"},
 		// A new backup takes the signature of the old one away.
 		{"snapshot save " + file, 0, ""},
+		{"snapshot restore " + file + " --trust " + ours + " --data-dir " + newData(), 1, "has no manifest"},
+		{"snapshot save " + file + " --label a=b", 0, ""},
 		{"snapshot restore " + file + " --trust " + ours + " --data-dir " + newData(), 1, "has no signature"},
 		{"snapshot save @main --sign-with " + in("other.key"), 2, "--trust does not include the --sign-with key"},
 		{"snapshot save " + repo + " --trust " + ours, 2, "--trust requires --sign-with"},
