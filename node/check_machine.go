@@ -72,9 +72,9 @@ func (m *Machine) canHold(source Source) precondition {
 			return nil
 		}
 		if source.Contents == nil { // it is the data that etcd uses now
-			return judgeRoom(p, m.roomFor(p.Job, datadir.Size(m.data().Database())))
+			return judgeRoom(p, m.roomFor(p.Job, datadir.Size(m.data().Database())), source.Paths...)
 		}
-		if err := judgeRoom(p, m.roomFor(p.Job, source.Contents.Bytes)); err != nil {
+		if err := judgeRoom(p, m.roomFor(p.Job, source.Contents.Bytes), source.Paths...); err != nil {
 			return err
 		}
 		if p.Job.Procedure == Rebuild { // the manifest of the backup selects the version
@@ -156,7 +156,8 @@ func (m *Machine) measure(job *Job, folder string, need int64) room {
 	return r
 }
 
-func judgeRoom(p *Plan, rooms []room) error {
+// judgeRoom refuses new data that does not fit. Its advice deletes no directory that has one of the paths of the source.
+func judgeRoom(p *Plan, rooms []room, source ...string) error {
 	for _, r := range rooms {
 		if r.err != nil {
 			p.warn("the free space in %s was not checked: %v", r.folder, r.err)
@@ -166,12 +167,34 @@ func judgeRoom(p *Plan, rooms []room) error {
 			continue
 		}
 		next := "free " + output.Bytes(r.need-r.free) + " on that disk, or enlarge it; the present data of etcd stays there"
-		if len(r.setAside) > 0 {
-			next += "\nif you no longer need the data that was set aside earlier, delete it:" + hint.Command(append([]string{"rm", "-r"}, r.setAside...)...)
+		unused := slices.DeleteFunc(slices.Clone(r.setAside), func(old string) bool {
+			return slices.ContainsFunc(source, func(path string) bool { return isWithin(path, old) })
+		})
+		if len(unused) > 0 {
+			next += "\nif you no longer need the data that was set aside earlier, delete it:" + hint.Command(append([]string{"rm", "-r"}, unused...)...)
 		}
 		return hint.With(refuse("%s has %s free, but the new data needs %s", r.folder, output.Bytes(r.free), output.Bytes(r.need)), "%s", next)
 	}
 	return nil
+}
+
+// isWithin reports whether a path is a directory or lies below it, as it is written or through links. Its end need not exist,
+// like the name of a backup.
+func isWithin(path, dir string) bool {
+	wanted, err := os.Stat(dir)
+	if err != nil || path == "" {
+		return false
+	}
+	path, _ = filepath.Abs(path) // "" matches nothing
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if info, err := os.Stat(path); err == nil && os.SameFile(info, wanted) {
+			return true
+		}
+		if target, err := filepath.EvalSymlinks(path); err == nil && target != path && isWithin(target, dir) {
+			return true
+		}
+	}
+	return false
 }
 
 // versions are minor versions of etcd, such as 3.6. An unknown one is "".

@@ -18,6 +18,8 @@ type Source struct {
 	// Members and Contents are nil if it has not been read.
 	Members  []mvccdb.Member
 	Contents *Contents
+	// Paths name what it reads. No advice may delete them. One that is no local path is ignored.
+	Paths []string
 	// IsOwnData means that the source is the data directory of this node.
 	IsOwnData bool
 	// WasReadBy, if set, reports whether an earlier job has restored the same data.

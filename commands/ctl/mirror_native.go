@@ -109,7 +109,11 @@ func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOpt
 			return err
 		}
 	}
-	return t.mirrorError(ctx, dest, m.Run(ctx))
+	err = m.Run(ctx)
+	if first := m.NeedsOfDestination(); first > 0 && errors.Is(err, rpctypes.ErrNoSpace) {
+		return noSpaceInSource(first)
+	}
+	return t.mirrorError(ctx, dest, err)
 }
 
 func (o *mirrorOptions) check() error {
@@ -120,6 +124,14 @@ func (o *mirrorOptions) check() error {
 		return cli.Usagef("invalid --rev %d: must not be negative", o.rev)
 	}
 	return nil
+}
+
+// noSpaceInSource says how to end NOSPACE in a destination that is also the source, and keep the changes from a revision on.
+func noSpaceInSource(first int64) error {
+	return hint.With(errors.New("the destination is also the source, and has raised alarm NOSPACE: "+rpctypes.ErrNoSpace.Error()),
+		"do not run alarm recover, which would discard the changes from revision %d on. "+
+			"Raise --quota-backend-bytes on all members, or discard only older revisions:%s%s\nthen disarm the alarm, and run this command again:%s", first,
+		hint.Command("etcdkit", "compaction", "--physical", fmt.Sprint(max(first-1, 1))), hint.Command("etcdkit", "defrag", "--cluster"), hint.Command("etcdkit", "alarm", "disarm"))
 }
 
 // target returns the prefix at the destination.

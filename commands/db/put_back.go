@@ -1,6 +1,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +10,12 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/commands/shared/app"
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
+	"github.com/etcdkit/etcdkit/commands/shared/damage"
 	"github.com/etcdkit/etcdkit/commands/shared/settings"
 	"github.com/etcdkit/etcdkit/commands/shared/sources"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -22,6 +25,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -136,7 +140,8 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command
 	if err := o.checkPlan(ctx, a, source, p, known); err != nil {
 		return err
 	}
-	if err := checkQuota(ctx, a, p.Load); err != nil {
+	saveFirst := o.adviseSavingFirst(ctx, a, cmd, source, from)
+	if err := checkQuota(ctx, a, p.Load, saveFirst); err != nil {
 		return err
 	}
 	if o.dryRun || p.Created+p.Replaced == 0 {
@@ -151,11 +156,42 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command
 	}
 	err = p.Write(ctx)
 	if etcd.Is(err, rpctypes.ErrNoSpace) {
-		err = hint.With(fmt.Errorf("etcd has raised alarm NOSPACE, and refuses all writes: %w", err),
-			"free space and disarm the alarm, then run this command again to write the other keys:%s", hint.Command("etcdkit", "alarm", "recover", "--dry-run"))
+		makeRoom := "free space and disarm the alarm, then run this command again to write the other keys:" + hint.Command("etcdkit", "alarm", "recover", "--dry-run")
+		err = hint.With(fmt.Errorf("etcd has raised alarm NOSPACE, and refuses all writes: %w", err), "%s", cmp.Or(saveFirst, makeRoom))
 	}
 	err = hint.With(err, "run the command again to write the other keys")
 	return errors.Join(a.Print(putBackResult(a, p, false, saved)), err)
+}
+
+// adviseSavingFirst returns the advice for a lack of room if a compaction of the cluster would destroy the source, and
+// otherwise "". It has no command that compacts, because pasted lines also run after a failed save.
+func (o *putBackOptions) adviseSavingFirst(ctx context.Context, a *app.App, cmd *cobra.Command, source string, from *sources.Keyspace) string {
+	if o.Revision == 0 || (from.Live == nil && !isRunningMember(ctx, a, source, from)) {
+		return ""
+	}
+	file := fmt.Sprintf("revision-%d.db", o.Revision)
+	again := append([]string{"etcdkit", "db", "put-back", file}, sources.OwnFlags(cmd)...)
+	if a.Global.Force {
+		again = append(again, "--force")
+	}
+	return "do not compact yet, because that would discard these keys. Save a snapshot, and use it as the source; that command says how to make room:" +
+		hint.Command("etcdkit", "snapshot", "save", file) + hint.Command(again...)
+}
+
+// isRunningMember reports whether a source may be the files of a running member of the selected cluster.
+func isRunningMember(ctx context.Context, a *app.App, source string, from *sources.Keyspace) bool {
+	if from.File == nil || !damage.InUse(source) {
+		return false
+	}
+	state, stateErr := from.File.State(ctx)
+	conn, err := a.Connection()
+	if stateErr != nil || err != nil {
+		return true
+	}
+	members, err := a.ListMembers(ctx, conn)
+	return err != nil || slices.ContainsFunc(members, func(m *pb.Member) bool {
+		return slices.ContainsFunc(state.Members, func(stored mvccdb.Member) bool { return stored.ID == m.GetID() })
+	})
 }
 
 // open opens a dump, or any other source.
@@ -217,7 +253,7 @@ func (o *putBackOptions) checkPlan(ctx context.Context, a *app.App, source strin
 }
 
 // checkQuota refuses writes that do not fit the quota.
-func checkQuota(ctx context.Context, a *app.App, load etcd.Load) error {
+func checkQuota(ctx context.Context, a *app.App, load etcd.Load, insteadOfCompaction string) error {
 	if load.Bytes == 0 {
 		return nil
 	}
@@ -225,6 +261,7 @@ func checkQuota(ctx context.Context, a *app.App, load etcd.Load) error {
 	if err != nil {
 		return err
 	}
+	quota.InsteadOfCompaction = insteadOfCompaction
 	return quota.Admit(ctx, load)
 }
 

@@ -258,6 +258,7 @@ func (o *restoreOptions) source(a *app.App, m *node.Machine, job *node.Job) node
 		return o.write(ctx, a, job, target)
 	}}
 	s.IsOwnData, s.WasReadBy = o.isDataOf(m), o.wasReadBy
+	s.Paths = []string{o.pinned.Source, o.from.SourceWALDir}
 	if o.checked != nil {
 		s.Members = o.checked.Report.State.Members
 	}

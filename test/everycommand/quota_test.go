@@ -141,10 +141,7 @@ func TestWritesThatDoNotFitTheQuotaAreRefusedUntilTheAdviceIsFollowed(t *testing
 		t.Parallel()
 		s, from := withSmallQuota(t), *source
 		from.T = t
-		etcdtest.Until(t, "the alarm", func(ctx context.Context) bool {
-			_, err := s.Client.Put(ctx, "large", strings.Repeat("x", 1<<20))
-			return etcd.RefusesWrites(err)
-		})
+		raiseNoSpace(s)
 		wantOutcome(t, s.Run(append(putBack, "--ignore-space")...), 1, "alarm NOSPACE", "etcdkit alarm recover")
 		wantOutcome(t, mirrorOnce(&from, s, "--ignore-space"), 1, "alarm NOSPACE", "etcdkit --endpoints="+s.Endpoint+" alarm recover")
 	})

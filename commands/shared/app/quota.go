@@ -18,6 +18,9 @@ const quotaTimeout = 2 * time.Second
 
 // Quota is the room in the database of a cluster.
 type Quota struct {
+	// InsteadOfCompaction, if set, is the advice of a command that reads old revisions of this cluster.
+	InsteadOfCompaction string
+
 	a       *App
 	conn    etcd.Config
 	access  ask.Access
@@ -98,6 +101,9 @@ func (q *Quota) Admit(ctx context.Context, load etcd.Load) error {
 		return m.Status != nil && 0 < m.Status.QuotaBytes && m.Status.QuotaBytes < load.Need()
 	}) {
 		return cli.Guard(hint.With(err, "not even an empty database has that room: select fewer keys, or raise --quota-backend-bytes on all members; --ignore-space writes anyway"))
+	}
+	if q.InsteadOfCompaction != "" {
+		return cli.Guard(hint.With(err, "%s\nor raise --quota-backend-bytes on all members; --ignore-space writes anyway", q.InsteadOfCompaction))
 	}
 	repair := []string{"defrag-all", "--compact", "--keep", "0", "--all"}
 	if slices.ContainsFunc(q.facts.Members, func(m cluster.Member) bool { return m.Status != nil && len(m.Status.Alarms) > 0 }) {

@@ -61,6 +61,18 @@ func (m *Mirror) streamPairs(ctx context.Context, client *clientv3.Client, prefi
 // CopiesFirst reports whether Run begins with a copy of the keys. Call Prepare first.
 func (m *Mirror) CopiesFirst() bool { return m.check.Revision == 0 && m.Rev == 0 }
 
+// NeedsOfDestination returns the first old revision that a repeated run reads, if the destination is also the source. Otherwise,
+// or if that run begins with a copy, it returns 0.
+func (m *Mirror) NeedsOfDestination() (revision int64) {
+	switch {
+	case m.check.Source != m.check.Destination:
+		return 0
+	case m.Checkpoint != "" && m.check.Revision > 0:
+		return m.check.Revision + 1
+	}
+	return m.Rev
+}
+
 // MostLoad returns an upper bound of Measure from the size of the source, if that is known. It reads no keys.
 func (m *Mirror) MostLoad(ctx context.Context) (_ etcd.Load, isKnown bool) {
 	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
