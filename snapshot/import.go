@@ -42,7 +42,7 @@ type Imported struct {
 	Derived  bool // the ID of the cluster was derived from the members, so it is wrong if these have ever changed
 }
 
-// Import checks a snapshot that another tool has taken, and stores it as a backup.
+// Import checks a snapshot file, and stores it as a backup.
 func Import(ctx context.Context, src *repository.Opened, repo store.Store, opts ImportOptions) (*Imported, error) {
 	listing, err := repository.ReadListing(ctx, repo, "")
 	if err != nil {
@@ -59,11 +59,15 @@ func Import(ctx context.Context, src *repository.Opened, repo store.Store, opts 
 	if err := unpacked.Fill(ctx, plain); err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(existing, func(b *repository.Backup) bool { return b.Good() && b.SnapshotSHA256 == plain.Sum }); i >= 0 {
+	hasQuorum := src.Manifest == nil || src.Manifest.Quorum
+	isSame := func(b *repository.Backup) bool {
+		return b.SnapshotSHA256 == plain.Sum && b.Facts().Intact && (b.Quorum || !hasQuorum)
+	}
+	if i := slices.IndexFunc(existing, isSame); i >= 0 {
 		return &Imported{Manifest: &existing[i].Manifest, Existed: true}, nil
 	}
 	m := &repository.Manifest{
-		Schema: repository.Schema, Lineage: newLineage(), Quorum: true, Endpoint: path.Base(src.Name),
+		Schema: repository.Schema, Lineage: newLineage(), Quorum: hasQuorum, Endpoint: path.Base(src.Name),
 		SnapshotBytes: plain.Size, SnapshotSHA256: plain.Sum, Compression: opts.Compression, Recipients: opts.RecipientNames(),
 		Writer: repository.Writer{Host: opts.Host, Run: repository.NewRun()}, ToolVersion: opts.ToolVersion,
 	}
@@ -71,6 +75,9 @@ func Import(ctx context.Context, src *repository.Opened, repo store.Store, opts 
 	member, err := imported.describe(ctx, unpacked, existing, opts.Cluster)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", src.Name, err)
+	}
+	if src.Manifest != nil {
+		member = cmp.Or(inheritFindings(m, src.Manifest, existing), member)
 	}
 	if opts.RefuseClearText && !m.Encrypted() {
 		newest := newestIn(ctx, listing)
@@ -125,6 +132,27 @@ func (i *Imported) describe(ctx context.Context, unpacked *stream.Copy, existing
 	}
 	m.RevisionBefore, m.RevisionAfter = m.Revision, m.Revision
 	return ids[0], nil
+}
+
+// inheritFindings copies what only the save of a file could see: the member, its alarm, and its destroyed values. It returns
+// that member, or 0.
+func inheritFindings(m, saved *repository.Manifest, existing []*repository.Backup) (member uint64) {
+	m.Corrupt = saved.Corrupt
+	if saved.Zeros != nil {
+		m.Zeros = new(*saved.Zeros)
+		m.Zeros.Destroyed = slices.Clone(m.Zeros.Destroyed)
+		for i, v := range m.Zeros.Destroyed {
+			if !slices.ContainsFunc(existing, func(b *repository.Backup) bool { return b.Name == v.IntactIn }) {
+				m.Zeros.Destroyed[i].IntactIn = "" // it was another file
+			}
+		}
+	}
+	member, err := strconv.ParseUint(saved.MemberID, 16, 64)
+	if err != nil {
+		return 0
+	}
+	m.MemberID, m.MemberName = output.ID(member), saved.MemberName
+	return member
 }
 
 // newClusterID returns the ID that etcd gives to a new cluster of members with these sorted IDs (RaftCluster.genID).

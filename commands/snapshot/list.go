@@ -31,11 +31,12 @@ func newSnapshotListCmd(a *app.App) *cobra.Command {
 		Use:         "list [REPO]",
 		Short:       "List the backups in a repository",
 		Long: `Lists the backups of REPO (a directory, an s3:// or azblob:// URL, or @NAME), oldest
-first, with the state of each (good, without quorum, damaged or incomplete) and
-its newest verification. If REPO has a change log, its windows follow: spans
-of time in which snapshot restore --to-time can restore every second. Snapshots that
-other tools have stored there are listed as foreign. For each backup that stays
-even if no --keep-* rule keeps it, the list says why, and until when.
+first, with the state of each (good, value destroyed, without quorum, damaged or
+incomplete) and its newest verification. If REPO has a change log, its windows
+follow: spans of time in which snapshot restore --to-time can restore every
+second. Snapshots that other tools have stored there are listed as foreign. For
+each backup that stays even if no --keep-* rule keeps it, the list says why, and
+until when.
 
 The ID is the end of the name. Other commands accept REPO/ID or REPO/NAME. If REPO
 has several clusters, --context or --endpoints selects one of them.
@@ -114,6 +115,8 @@ type listedBackup struct {
 	*repository.Backup
 	ID   string `json:"id"`
 	Good bool   `json:"good"`
+	// HasDestroyedValue means that a disk has zeroed a block in a value. The backup can still be good.
+	HasDestroyedValue bool `json:"hasDestroyedValue,omitempty"`
 	// EarlierHistory means that the cluster was rolled back or reinstalled after this backup. Only list sets it.
 	EarlierHistory bool `json:"earlierHistory,omitempty"`
 	// Stays says why pruning keeps it even if no rule does. Only list sets it.
@@ -123,7 +126,7 @@ type listedBackup struct {
 }
 
 func listed(b *repository.Backup) listedBackup {
-	return listedBackup{Backup: b, ID: repository.ShortID(b.Name), Good: b.Good()}
+	return listedBackup{Backup: b, ID: repository.ShortID(b.Name), Good: b.Good(), HasDestroyedValue: b.Destroyed() != nil}
 }
 
 func listResult(found *repository.Contents, stays exemptions, foreign []repository.Foreign, location string, now time.Time) output.Result {
@@ -364,6 +367,8 @@ func backupState(b *repository.Backup) string {
 		return "without quorum"
 	case !b.Good():
 		return "damaged"
+	case b.Destroyed() != nil:
+		return "value destroyed"
 	}
 	return "good"
 }

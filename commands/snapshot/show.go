@@ -60,6 +60,9 @@ func runSnapshotShow(ctx context.Context, a *app.App, f *sources.RepoFlags, clus
 			return sources.StoreKind(source.ExplainEmpty(ctx, a, err))
 		}
 		noteHistories(a, all, b)
+		if destroyed := b.Destroyed(); destroyed != nil {
+			a.Warn("%v", destroyed)
+		}
 		paths, err := includedPaths(ctx, a, source, b)
 		if err != nil && a.Global.Typed("identity") {
 			return sources.StoreKind(err)
