@@ -99,7 +99,7 @@ func (s *Saved) noteVanishedKeys(all []*repository.Backup, warned bool) {
 	}
 	s.Manifest.Fingerprint.VanishedAfter = last.Name
 	if id := repository.ShortID(last.Name); !isUsual && !warned {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have vanished after backup %s, which stays for %s; if that was a mistake, restore it:%s",
+		s.Warnings = append(s.Warnings, fmt.Sprintf("old keys have vanished after backup %s, which stays for %s; if that was a mistake, restore it:%s",
 			id, output.Duration(timeline.Grace), hint.Command("etcdkit", "snapshot", "restore", store.WithSlash(s.target)+id, "--dry-run")))
 	}
 }

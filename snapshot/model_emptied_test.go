@@ -49,7 +49,7 @@ func (e *emptiedTruth) explains(err error) bool {
 	if err == nil || e.after == "" {
 		return err == nil && e.after == ""
 	}
-	return strings.Contains(err.Error(), "lost data: most of the oldest keys have vanished after backup "+repository.ShortID(e.after))
+	return strings.Contains(err.Error(), "lost data: most keys have vanished after backup "+repository.ShortID(e.after))
 }
 
 func (s *simulation) ageError() error {

@@ -151,12 +151,12 @@ func recoverFromFirstID(t *testing.T, isSaved bool) {
 	if isSaved {
 		m.want(3, "snapshot save @main", "was saved")
 		out := m.want(0, quickHealth, "lost data")
-		for _, command := range []string{"snapshot restore", "node restore", "snapshot save"} { // each prints the next one
+		for _, command := range []string{"node restore", "snapshot save"} { // each prints the next one
 			line := regexp.MustCompile(`(?m)^ *etcdkit (` + command + ` @main.*)`).FindStringSubmatch(out)
 			if line == nil {
 				t.Fatalf("no %s in:\n%s", command, out)
 			}
-			out = m.want(0, line[1]+" --yes")
+			out = m.want(0, strings.Replace(line[1], " --dry-run", "", 1)+" --yes")
 		}
 	} else {
 		m.takeStep(m.stepsForLostData(), "node restore")

@@ -36,7 +36,7 @@ func TestAClusterThatKeepsAQuarterOfItsKeysOnlyWarns(t *testing.T) {
 	g.create("/green/", 30, "v")
 	full, _ := g.save("both")
 	g.remove("/blue/")
-	if _, errs := g.save("green"); !strings.Contains(errs, "keys have vanished after backup "+repository.ShortID(full.Name)) {
+	if _, errs := g.save("green"); !strings.Contains(errs, "warning: old keys have vanished after backup "+repository.ShortID(full.Name)) {
 		t.Errorf("the save does not warn:\n%s", errs)
 	}
 	g.save("later", "--keep-last", "1")

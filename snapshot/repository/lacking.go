@@ -42,7 +42,7 @@ func (v *View) describeVanishings(h *timeline.History, location string, now time
 			continue
 		}
 		id := ShortID(vanished.Last.Name)
-		warnings = append(warnings, fmt.Sprintf("the oldest keys have vanished after backup %s (%s), which stays until %s; if that was a mistake, restore it:%s",
+		warnings = append(warnings, fmt.Sprintf("old keys have vanished after backup %s (%s), which stays until %s; if that was a mistake, restore it:%s",
 			id, output.Time(vanished.Last.Created), vanished.Until.UTC().Format(time.DateOnly), hint.Command("etcdkit", "snapshot", "restore", location+id, "--dry-run")))
 	}
 	return warnings

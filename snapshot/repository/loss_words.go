@@ -52,7 +52,7 @@ func (e *lossError) evidence() string {
 
 // DescribeWipe says after which backup keys have vanished.
 func DescribeWipe(e *timeline.Wipe) string {
-	text := "most of the oldest keys have vanished after backup " + ShortID(e.After)
+	text := "most keys have vanished after backup " + ShortID(e.After)
 	if e.IsInherited() {
 		text += " of its earlier ID " + e.Cluster
 	}

@@ -115,7 +115,7 @@ func TestRestoreAfterAllObjectsWereDeleted(t *testing.T) {
 	s.cp1.await(`[ "$(etcdkit get /registry/clusterrolebindings/ --prefix --keys-only | grep -c .)" -ge 40 ]`)
 	s.cp1.await(`[ "$(etcdkit get /registry/namespaces/kube-system --keys-only)" ]`)
 	for range 2 {
-		s.cp1.wantExit(badVerdict, "etcdkit job run backup", "has lost data", "etcdkit snapshot restore @main/")
+		s.cp1.wantExit(badVerdict, "etcdkit job run backup", "has lost data", "etcdkit node restore @main/")
 	}
 
 	const members = "for n in cp1 cp2 cp3; do ssh $n pidof etcd; done"

@@ -119,7 +119,25 @@ func (a *App) commandVia(command string, via route) string {
 	}
 	flags := a.flagsVia(via)
 	flags.Store = append(a.Global.BucketArgs(), a.StoredAccess...)
-	return flags.Complete(command)
+	return flags.Complete(a.restoreOnNode(command))
+}
+
+// restoreOnNode returns node restore for a suggested restore that names only its source, if that command can restore the
+// cluster from this machine. The domains that word such advice do not know the machine.
+func (a *App) restoreOnNode(command string) string {
+	general := hint.ShellLine("etcdkit", "snapshot", "restore")
+	args, isRestore := strings.CutPrefix(strings.TrimSpace(command), general+" ")
+	if !isRestore {
+		return command
+	}
+	words := hint.Words(args)
+	if len(words) == 4 && words[2] == "--to-revision" {
+		words = words[:2]
+	}
+	if len(words) != 2 || words[1] != "--dry-run" || !a.presumedNode().Operable() {
+		return command
+	}
+	return strings.Replace(command, general, hint.ShellLine("etcdkit", "node", "restore"), 1)
 }
 
 func (a *App) flagsVia(via route) nextstep.Flags {

@@ -81,6 +81,18 @@ func (r Relation) UsesEtcdOfNode() bool { return r.Proof > distro.ByMember && r.
 // knownRelation is Relation for a caller that must not wait. It is empty unless the command has asked before.
 func (a *App) knownRelation() Relation { return *cmp.Or(a.relation.known.Load(), &Relation{}) }
 
+// presumedNode is OwnNode without a request. If the command has not asked, the etcd of this machine counts, unless the user
+// has named a cluster.
+func (a *App) presumedNode() distro.Node {
+	if known := a.relation.known.Load(); known != nil {
+		return known.Own
+	}
+	if a.Global.ClusterNamed() {
+		return distro.Node{}
+	}
+	return a.Global.Node()
+}
+
 // NoteOtherEtcds names the other clusters of this node, because each needs its own backup.
 func (a *App) NoteOtherEtcds(ctx context.Context, command ...string) {
 	node := a.OwnNode(ctx)
