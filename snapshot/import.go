@@ -143,7 +143,7 @@ func inheritFindings(m, saved *repository.Manifest, existing []*repository.Backu
 		m.Zeros.Destroyed = slices.Clone(m.Zeros.Destroyed)
 		for i, v := range m.Zeros.Destroyed {
 			if !slices.ContainsFunc(existing, func(b *repository.Backup) bool { return b.Name == v.IntactIn }) {
-				m.Zeros.Destroyed[i].IntactIn = "" // it was another file
+				m.Zeros.Destroyed[i].IntactIn, m.Zeros.Destroyed[i].IntactCluster = "", "" // it was another file
 			}
 		}
 	}

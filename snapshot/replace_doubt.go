@@ -111,7 +111,7 @@ func (f *oldFile) findDoubt(ctx context.Context, c *candidate, s *Saved, wasLost
 		return d
 	}
 	if lost := m.Facts().WipeAfter(old.Facts(), wasLost); lost != nil && !old.Corrupt {
-		return &doubt{ofLoss, "most of the oldest keys have vanished, and " + repository.DescribeKeysLeft(lost)}
+		return &doubt{ofLoss, "most keys have vanished, and " + repository.DescribeKeysLeft(lost)}
 	}
 	found, why := f.compareHistory(ctx, c, s)
 	switch {

@@ -26,6 +26,7 @@ func TestASaveSparesTheMemberWithADestroyedValue(t *testing.T) {
 	g := &generation{Servers: etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), t: t, repo: t.TempDir() + "/"}
 	dir, value := t.TempDir(), g.putLarge()
 	g.run(0, "snapshot", "save", g.repo)
+	g.run(0, "snapshot", "save", dir+"/etcd.db")
 	damage := func(m *etcdtest.Server) {
 		client := etcdtest.Client(t, m.Endpoint)
 		must(client.Get(t.Context(), "/app/big"))(t)
@@ -64,9 +65,18 @@ func TestASaveSparesTheMemberWithADestroyedValue(t *testing.T) {
 		if out, _ := g.run(0, "db", "get", g.repo+"latest", "/app/big"); !strings.Contains(out, value) {
 			t.Error("latest has the destroyed value")
 		}
+		if out, errs := g.run(3, "snapshot", "save", dir+"/etcd.db", "--cluster"); !strings.Contains(out, "etcd.db\n") || !strings.Contains(errs, "node rejoin") {
+			t.Errorf("the file is not replaced from the intact member:\n%s%s", out, errs)
+		}
+		if out, _ := g.run(0, "db", "get", dir+"/etcd.db", "/app/big"); !strings.Contains(out, value) {
+			t.Error("the file has the destroyed value")
+		}
 	}
 
 	damage(leader)
+	if _, errs := g.run(3, "snapshot", "save", dir+"/etcd.db", "--cluster"); !strings.Contains(errs, "was not replaced") || !strings.Contains(errs, "all members") {
+		t.Errorf("the file is replaced, or one member is blamed:\n%s", errs)
+	}
 	before, _ := listedNames(t, g.repo)
 	_, errs := g.run(3, "snapshot", "save", g.repo, "--cluster")
 	if !strings.Contains(errs, "all members") || strings.Contains(errs, "disk of") || strings.Contains(errs, "rejoin") || !strings.Contains(errs, "put-back") {

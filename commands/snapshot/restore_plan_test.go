@@ -58,7 +58,7 @@ func TestAPlanMeansTheSameEverywhere(t *testing.T) {
 			if code != 0 || !lines.MatchString(out) {
 				t.Fatalf("exit code %d, want commands like %s:\n%s%s", code, lines, out, errs)
 			}
-			args := strings.Fields(strings.Split(out, "\n")[4])[1:]
+			args := strings.Fields(regexp.MustCompile(`(?m)^etcdkit snapshot restore .*`).FindString(out))[1:]
 			save(repo+"/", "--compress", "zstd", "--allow-clear-text") // another latest, which the plan must not mean
 			if code, _, errs := clitest.Kit(t, args...); code != 0 {
 				t.Errorf("%s: exit code %d\n%s", args, code, errs)
