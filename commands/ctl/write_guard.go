@@ -192,7 +192,7 @@ func (c *writeCheck) kubePrefixIn(ctx context.Context, op clientv3.Op) (string, 
 	from, end := string(op.KeyBytes()), string(op.RangeBytes())
 	prefix, err := c.dirs.Around(from)
 	// A user who may not read the directories around the keys is judged by the keys themselves.
-	isLeftOpen := errors.Is(err, rpctypes.ErrPermissionDenied) && !op.IsPut() && !kube.HasUsualName(from)
+	isLeftOpen := errors.Is(err, rpctypes.ErrPermissionDenied) && (op.IsPut() || !kube.HasUsualName(from))
 	if !isLeftOpen && (prefix != "" || err != nil || end == "") {
 		return prefix, err
 	}

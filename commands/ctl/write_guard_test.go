@@ -172,7 +172,7 @@ func TestTheGuardDoesNotAskAUserAboutItsOwnDirectory(t *testing.T) {
 	}
 }
 
-func TestADeletionIsJudgedByItsRangeIfTheUserCanReadNothingElse(t *testing.T) {
+func TestAChangeIsJudgedByItsRangeIfTheUserCanReadNothingElse(t *testing.T) {
 	t.Parallel()
 	endpoints := etcdtest.Start(t, embedded.Options{}).Endpoints()
 	root := etcdtest.Client(t, endpoints...)
@@ -196,7 +196,11 @@ func TestADeletionIsJudgedByItsRangeIfTheUserCanReadNothingElse(t *testing.T) {
 				t.Errorf("%s: got %q, %v; want %q", op.KeyBytes(), got, err, tc.want)
 			}
 		}
-		questions, err := newWriteCheck(client, time.Minute, nil).questions(t.Context(), clientv3.OpDelete("/service/", clientv3.WithPrefix()))
+		questions, err := newWriteCheck(client, time.Minute, nil).questions(t.Context(), clientv3.OpPut(tc.prefix+"a/b", "x"))
+		if err != nil || (len(questions) > 0) != (tc.value == "k8s\x00") {
+			t.Errorf("a write over %q: got %q, %v", tc.value, questions, err)
+		}
+		questions, err = newWriteCheck(client, time.Minute, nil).questions(t.Context(), clientv3.OpDelete("/service/", clientv3.WithPrefix()))
 		if err != nil || len(questions) != 1 {
 			t.Errorf("a range that %s cannot read: got %q, %v", users[i].Name, questions, err)
 		}

@@ -37,6 +37,7 @@ func TestASettingIsJudgedWhenItIsUsed(t *testing.T) {
 		{"PASSWORD_OF_A=x ETCDCTL_ENDPOINTS=127.0.0.1:1", "refusing to mix", 2},
 		{"PASSWORD_OF_A=x ETCDCTL_ENDPOINTS=,127.0.0.1:1", "ETCDCTL_ENDPOINTS", 2},
 		{"ETCDKIT_CONTEXT=gone", "gone", 2},
+		{"PASSWORD_OF_A=x ETCDKIT_COMMAND_TIMEOUT=30", "ETCDKIT_COMMAND_TIMEOUT", 2},
 	} {
 		for line, want := range map[string]int{
 			"snapshot status " + file: 0,

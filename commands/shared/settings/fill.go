@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -87,7 +88,10 @@ func (f *Flags) merge() (ConnectionSettings, error) {
 	if in.Typed.has("context", "endpoints", "discovery-srv") {
 		return merged, err
 	}
-	f.isUnclear, in.IgnoreContext, in.Variables = true, true, in.Variables.without(clusterSettings()...)
+	f.isUnclear, in.IgnoreContext, in.Variables = true, true, in.Variables.without()
+	maps.DeleteFunc(in.Variables, func(name string, _ Value) bool {
+		return !slices.Contains([]string{"context", "write-out", "color", "hex", "debug"}, name) // only a connection uses the others
+	})
 	return MergeConnection(in)
 }
 
