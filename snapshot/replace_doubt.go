@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -49,10 +48,10 @@ func (d *doubt) explain(name string) error {
 	switch d.kind {
 	case ofLoss:
 		return hint.With(fmt.Errorf("%s was not replaced: %w: %s", name, repository.ErrLoss, d.text),
-			"if the loss was an accident, restore that file:%s\nif it was on purpose, add --overwrite to one save", restore)
+			"if the loss was an accident, restore that file:%s\nif it was on purpose, copy the file if you may need it, and add --overwrite to one save", restore)
 	case ofOtherCluster:
 		return hint.With(err, "if the cluster has lost its data, restore that file:%s\n"+
-			"if you have restored or replaced the cluster on purpose, add --overwrite to one save; for another cluster, choose another file", restore)
+			"if you have restored or replaced the cluster on purpose, copy the file if you may need it, and add --overwrite to one save; for another cluster, choose another file", restore)
 	case ofAge:
 		return hint.With(err, "if no other save was running, check the cluster:%s", hint.Command("etcdkit", "health"))
 	default:
@@ -64,8 +63,8 @@ func (d *doubt) explain(name string) error {
 func (s *Saved) chooseFile(ctx context.Context, c *candidate, name string) (*oldFile, error) {
 	names := []string{name, name + emptiedSuffix, name + lastSuffix}
 	s.Doubt = nil
-	for i, next := range names[1:] {
-		f, err := identify(names[i])
+	for i, checked := range names[:2] {
+		f, err := identify(checked)
 		if err == nil && f.info != nil {
 			err = f.describe(ctx, s.Manifest.ClusterID)
 		}
@@ -78,8 +77,7 @@ func (s *Saved) chooseFile(ctx context.Context, c *candidate, name string) (*old
 			s.Doubt = cmp.Or(s.Doubt, fmt.Errorf("%s was not replaced: %w", name, s.Judge(true)))
 			return &oldFile{name: name + corruptSuffix}, nil
 		}
-		beside, err := os.Stat(next)
-		if d := f.findDoubt(ctx, c, s, err == nil && beside.ModTime().After(f.info.ModTime())); d != nil {
+		if d := f.findDoubt(ctx, c, s); d != nil {
 			s.Doubt = cmp.Or(s.Doubt, d.explain(name))
 			continue
 		}
@@ -93,9 +91,8 @@ func (s *Saved) chooseFile(ctx context.Context, c *candidate, name string) (*old
 	return &oldFile{name: names[2]}, nil
 }
 
-// findDoubt compares the new snapshot with that in the file, and returns nil if it may replace the file. wasLost means
-// that a later snapshot was doubtful, so that other keys do not end the alert.
-func (f *oldFile) findDoubt(ctx context.Context, c *candidate, s *Saved, wasLost bool) *doubt {
+// findDoubt compares the new snapshot with that in the file, and returns nil if it may replace the file.
+func (f *oldFile) findDoubt(ctx context.Context, c *candidate, s *Saved) *doubt {
 	m, old := s.Manifest, f.content
 	switch {
 	case old == nil:
@@ -104,13 +101,13 @@ func (f *oldFile) findDoubt(ctx context.Context, c *candidate, s *Saved, wasLost
 		return &doubt{ofOtherCluster, fmt.Sprintf("it is a snapshot of cluster %s, but the new snapshot is from cluster %s", old.ClusterID, m.ClusterID)}
 	}
 	if reached := max(m.RevisionBefore, m.Revision); old.EarliestRevision() > reached {
-		d := &doubt{ofLoss, fmt.Sprintf("it has revision %d, but %s only has revision %d", old.EarliestRevision(), m.Endpoint, reached)}
+		d := &doubt{ofLoss, fmt.Sprintf("the file has revision %d, but %s only has revision %d", old.EarliestRevision(), m.Endpoint, reached)}
 		if !m.Quorum || old.CreatedAt.After(m.CreatedAt) {
 			d.kind = ofAge
 		}
 		return d
 	}
-	if lost := m.Facts().WipeAfter(old.Facts(), wasLost); lost != nil && !old.Corrupt {
+	if lost := m.Facts().WipeAfter(old.Facts()); lost != nil && !old.Corrupt {
 		return &doubt{ofLoss, "most keys have vanished, and " + repository.DescribeKeysLeft(lost)}
 	}
 	found, why := f.compareHistory(ctx, c, s)

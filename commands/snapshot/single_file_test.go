@@ -131,6 +131,28 @@ func TestTheLastSnapshotBeforeEachOfTwoAccidentsStays(t *testing.T) {
 	n.do(0, "db get DIR/etcd.db.emptied /second/39", "v")
 }
 
+func TestOtherKeysInThePlaceOfTheLostOnesDoNotReplaceTheFile(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ old, passing, later int }{{50, 150, 30}, {50, 10, 200}, {4, 2, 0}} {
+		n := startNightly(t, "")
+		n.create("/app/", tc.old, "v")
+		n.save(0, "")
+		n.create("/more/", tc.passing, "v")
+		n.save(0, "replaced the snapshot")
+		n.remove("/more/")
+		n.save(0, "replaced the snapshot")
+
+		n.run(0, "del", "", "--prefix", "--yes")
+		n.create("/new/", tc.later, "v")
+		n.save(3, "most keys have vanished", ".emptied")
+		n.run(0, "compaction", "--physical", fmt.Sprint(n.revision()))
+		if err := os.Remove(n.dir + "/etcd.db.emptied"); err != nil {
+			t.Fatal(err)
+		}
+		n.save(3, "most keys have vanished", ".emptied")
+	}
+}
+
 func TestOnlyTheManifestOfAFileIsDeletedOrRead(t *testing.T) {
 	t.Parallel()
 	n := startNightly(t, "--label a=b")

@@ -207,15 +207,16 @@ func beforeFall(all []*Backup) *Backup {
 }
 
 // WipeAfter compares two snapshots of one history that are in no Timeline. It returns nil unless both are counted, and b lacks
-// the keys of the earlier one. wasLost means that a snapshot between them has lacked these keys. No Vanishing keeps the earlier
-// one, so half of the keys are enough.
-func (b *Backup) WipeAfter(last *Backup, wasLost bool) *Wipe {
+// the keys of the earlier one. No Vanishing keeps the earlier one, so it is enough that its oldest keys are gone, and that b is
+// not shown to have half of its keys. Other keys in their place do not count.
+func (b *Backup) WipeAfter(last *Backup) *Wipe {
 	if !b.isCounted() || !last.isCounted() {
 		return nil
 	}
 	before := last.Keys.KeyStats
 	e := &Wipe{KeysBefore: before.Keys, Sketch: before.Sketch, KeysNow: b.Keys.KeyStats.Keys}
-	if b.wipeSince([]*Backup{last}) != nil || last.shrinksIn(b) || (wasLost && !b.ends(e, nil)) {
+	losesOldest := last.losesOldestIn(b) || last.losesKeysIn(b)
+	if b.wipeSince([]*Backup{last}) != nil || (losesOldest && !b.ends(e, nil)) {
 		return e
 	}
 	return nil
