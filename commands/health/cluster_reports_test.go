@@ -109,13 +109,16 @@ func TestRootIgnoresNarrowerGrants(t *testing.T) {
 	s.Run("role", "add", "root")
 	s.Run("role", "add", "reader")
 	s.Run("user", "add", "alice", "--no-password")
+	s.Run("user", "grant-role", "alice", "reader")
 	s.Run("user", "add", "bob", "--no-password")
+	s.Run("user", "add", "carol", "--no-password")
 	for name, tc := range map[string]struct {
 		args []string
 		told bool
 	}{
 		"a grant to the role root":   {[]string{"role", "grant-permission", "root", "read", "a"}, true},
 		"the role root for a user":   {[]string{"user", "grant-role", "alice", "root"}, true},
+		"root as the only role":      {[]string{"user", "grant-role", "carol", "root"}, false},
 		"a grant to another role":    {[]string{"role", "grant-permission", "reader", "read", "a"}, false},
 		"another role for a user":    {[]string{"user", "grant-role", "bob", "reader"}, false},
 		"another role for user root": {[]string{"user", "grant-role", "root", "reader"}, true},

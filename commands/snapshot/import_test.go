@@ -54,7 +54,7 @@ func TestADestroyedValueIsListedAlsoAfterAnImport(t *testing.T) {
 	do(0, "snapshot list "+g.repo, "good.*value destroyed")
 	for _, repo := range []string{g.repo, "DIR/imported/"} {
 		do(0, "snapshot list "+repo, "value destroyed")
-		do(0, "snapshot show "+repo, "state: +value destroyed.*a value is destroyed in backup .* member m1 ")
+		do(0, "snapshot show "+repo, "state: +value destroyed.*a value is destroyed in backup .* member m1: ")
 		do(0, "snapshot show -o json "+repo, `"good": ?true,\s*"hasDestroyedValue": ?true`)
 		do(3, "snapshot verify "+repo, "a value is destroyed")
 	}

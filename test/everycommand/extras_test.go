@@ -103,22 +103,3 @@ func TestATransactionThatEtcdRefusesCostsNoGuard(t *testing.T) {
 		t.Errorf("a server that accepts it: %+v", got)
 	}
 }
-
-func TestTheRoleRootWarnsOnlyOfRolesThatTheUserHas(t *testing.T) {
-	t.Parallel()
-	s := clitest.NewSession(t)
-	for _, tc := range []struct{ line, warning string }{
-		{"user add a:pw", ""},
-		{"user add b:pw", ""},
-		{"role add reader", ""},
-		{"user grant-role a root", ""},
-		{"user grant-role a reader", "has no effect"},
-		{"user grant-role b reader", ""},
-		{"user grant-role b root", "narrower roles"},
-	} {
-		got := s.Run(strings.Fields(tc.line)...)
-		if warns := strings.Contains(got.Err, "role root"); got.Code != 0 || warns != (tc.warning != "") || !strings.Contains(got.Err, tc.warning) {
-			t.Errorf("%s: %+v", tc.line, got)
-		}
-	}
-}
