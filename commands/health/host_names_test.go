@@ -14,7 +14,7 @@ func TestADeadMemberIsOneMemberByNameAndByAddress(t *testing.T) {
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Elections: true, Grows: true})
 	names := strings.Split(strings.ReplaceAll(strings.Join(cluster.Endpoints(), ","), "127.0.0.1", "localhost"), ",")
 	run := func(line string, endpoints ...string) (int, string) {
-		code, out, errs := clitest.Kit(t, append(strings.Fields(line), "--command-timeout=1m", "--endpoints="+strings.Join(endpoints, ","))...)
+		code, out, errs := clitest.Kit(t, append(strings.Fields(line), "--endpoints="+strings.Join(endpoints, ","))...)
 		return code, out + errs
 	}
 	cluster.Members[2].Kill()

@@ -100,10 +100,8 @@ func TestTheAdviceOfAPutBackSparesTheHistoryThatItReads(t *testing.T) {
 func TestTheAdviceOfAMirrorIntoItsSourceSparesTheChangesThatItReads(t *testing.T) {
 	t.Parallel()
 	s := withSmallQuota(t)
-	for range 10 {
-		s.Put("large", strings.Repeat("x", 1<<20))
-	}
-	s.Put("large", "")
+	fillAndCommit(s, "/large/", 10) // in small values, because etcd needs several times the room of large ones
+	wantOutcome(t, s.Run("del", "--prefix", "/large/", "--yes"), 0)
 	first := revisionNow(s) + 1
 	s.Put("/app/k", "early")
 	s.Put("/app/k", "late")

@@ -14,7 +14,7 @@ func Unattended(outer *Env, out, errs io.Writer) *Env {
 		In: strings.NewReader(""), Out: out, Err: errs, Witness: &Witness{},
 		Environ: outer.Environ, Now: outer.Now, Machine: outer.Machine, GCPercent: outer.GCPercent, LowerPriority: outer.LowerPriority,
 		TTY:    func() (Terminal, error) { return nil, ErrNoTerminal },
-		ending: outer.ending, isProcess: outer.isProcess,
+		ending: outer.ending, isProcess: outer.isProcess, HasTestTimeouts: outer.HasTestTimeouts,
 	}
 }
 
