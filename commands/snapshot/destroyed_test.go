@@ -13,7 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
-// putLarge writes a value in which zeroBlockAfter("MARKER") destroys a block, and returns it.
+// putLarge writes a value in which zeroBlockAfterMarker() destroys a block, and returns it.
 func (g *generation) putLarge() string {
 	g.t.Helper()
 	value := "MARKER" + strings.Repeat("x", 20_000)
@@ -31,7 +31,7 @@ func TestASaveSparesTheMemberWithADestroyedValue(t *testing.T) {
 		client := etcdtest.Client(t, m.Endpoint)
 		must(client.Get(t.Context(), "/app/big"))(t)
 		m.Stop()
-		g.zeroBlockIn(m, "MARKER")
+		g.zeroBlockIn(m)
 		m.Start()
 		etcdtest.Until(t, "a quorum read", func(ctx context.Context) bool {
 			_, err := client.Get(ctx, "/app/big")
@@ -93,7 +93,7 @@ func TestADestroyedLastWriteIsNoLostData(t *testing.T) {
 	g.fill()
 	g.putLarge()
 	g.run(0, "snapshot", "save", g.repo)
-	g.zeroBlockAfter("MARKER")
+	g.zeroBlockAfterMarker()
 	if _, errs := g.run(3, "snapshot", "save", g.repo); !strings.Contains(errs, "a value is destroyed") || strings.Contains(errs, "HISTORY") {
 		t.Errorf("the save does not report only the value:\n%s", errs)
 	}
@@ -104,7 +104,7 @@ func TestARestoredClusterInheritsItsDestroyedValue(t *testing.T) {
 	old := startGeneration(t, t.TempDir()+"/")
 	old.putLarge()
 	intact, _ := old.save("intact")
-	old.zeroBlockAfter("MARKER")
+	old.zeroBlockAfterMarker()
 	damaged, _ := old.saveAfterLoss("damaged")
 
 	g := old.restore(damaged, false)

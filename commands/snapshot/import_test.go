@@ -46,7 +46,7 @@ func TestADestroyedValueIsListedAlsoAfterAnImport(t *testing.T) {
 	g.create("/later/", 1, "v")
 	do(0, "snapshot save DIR/etcd.db", "")
 	g.save("intact")
-	g.zeroBlockAfter("MARKER")
+	g.zeroBlockAfterMarker()
 	do(3, "snapshot save "+g.repo, "")
 	do(3, "snapshot save DIR/etcd.db", "")
 	do(0, "snapshot copy DIR/etcd.db.corrupt DIR/imported/", "")

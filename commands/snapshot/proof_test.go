@@ -74,20 +74,20 @@ func TestADeletionThatSpansBackupsNamesBoth(t *testing.T) {
 	do(0, "db get DIR"+full.Name+" /early/0", "v")
 }
 
-// zeroBlockAfter restarts the member with a block of zeros after each copy of a marker in its database.
-func (g *generation) zeroBlockAfter(marker string) {
+// zeroBlockAfterMarker restarts the member with a block of zeros after each MARKER in its database.
+func (g *generation) zeroBlockAfterMarker() {
 	g.t.Helper()
 	g.Members[0].Kill()
-	g.zeroBlockIn(g.Members[0], marker)
+	g.zeroBlockIn(g.Members[0])
 	g.Start()
 }
 
-func (g *generation) zeroBlockIn(m *etcdtest.Server, marker string) {
+func (g *generation) zeroBlockIn(m *etcdtest.Server) {
 	g.t.Helper()
 	const block = 4096
 	name := filepath.Join(m.DataDir, "member", "snap", "db")
 	db := must(os.ReadFile(name))(g.t)
-	for _, at := range regexp.MustCompile(marker).FindAllIndex(db, -1) {
+	for _, at := range regexp.MustCompile("MARKER").FindAllIndex(db, -1) {
 		clear(db[(at[0]/block+2)*block:][:block])
 	}
 	if err := os.WriteFile(name, db, 0o600); err != nil {
@@ -108,7 +108,7 @@ func TestADestroyedValueFailsTheSaveUntilItIsPutBack(t *testing.T) {
 		intact, _ := g.save("intact", strings.Fields(flags)...)
 		id := repository.ShortID(intact.Name)
 
-		g.zeroBlockAfter("MARKER")
+		g.zeroBlockAfterMarker()
 		for range 2 {
 			do(3, save, "a value is destroyed.*/app/big.*put-back .*"+id)
 			do(3, saveFile, `etcd.db.corrupt\n.*was not replaced.*/app/big`)
