@@ -85,11 +85,7 @@ func (j *joining) canReadCluster(ctx context.Context, p *Plan) error {
 
 // canReadSecretsAt checks that the API server will be able to read the Secrets that some members serve.
 func (m *Machine) canReadSecretsAt(ctx context.Context, p *Plan, members etcd.Config) error {
-	var secrets []apiserver.Sample
-	err := withClient(ctx, members, func(client *clientv3.Client) (err error) {
-		secrets, err = apiserver.Samples(ctx, &keyspace.Cluster{Client: client, Timeout: m.Timeout}, m.keyPrefix(""))
-		return err
-	})
+	secrets, err := m.secretsAt(ctx, members)
 	if err != nil {
 		p.warn("the encryption of the cluster's Secrets was not checked: %v", err)
 		return context.Cause(ctx)
@@ -98,6 +94,15 @@ func (m *Machine) canReadSecretsAt(ctx context.Context, p *Plan, members etcd.Co
 		return "copy the encryption configuration from a node whose API server works"
 	}
 	return m.encryption().judge(ctx, p, m.Force, secrets, whereIsKey)
+}
+
+// secretsAt returns samples of the Secrets that some members serve.
+func (m *Machine) secretsAt(ctx context.Context, members etcd.Config) (secrets []apiserver.Sample, err error) {
+	err = withClient(ctx, members, func(client *clientv3.Client) (err error) {
+		secrets, err = apiserver.Samples(ctx, &keyspace.Cluster{Client: client, Timeout: m.Timeout}, m.keyPrefix(""))
+		return err
+	})
+	return secrets, err
 }
 
 // judge refuses Secrets that the API server cannot read. whereIsKey returns the step that gets their configuration.

@@ -35,6 +35,8 @@ type Plan struct {
 	apiServers []string
 	// lacksQuorum means that etcd has started, but needs further nodes. The API server cannot become ready until they run.
 	lacksQuorum bool
+	// isGuardDeferred means that the guard of the quorum refuses now, and decides again under the lock. --force could override it.
+	isGuardDeferred bool
 	// release, if set, gives back what the steps have taken. It is called after the last one, also after an error.
 	release func(context.Context)
 

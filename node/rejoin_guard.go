@@ -28,6 +28,7 @@ func (j *joining) previewGuard(ctx context.Context, members []Peer) error {
 	if !errors.Is(busy, maintain.ErrLocked) && !errors.Is(busy, errOtherLearner) {
 		return refusal
 	}
+	j.plan.isGuardDeferred = true
 	j.plan.warn("%v; the rejoin waits for that, and only then checks whether the cluster can spare this member", busy)
 	return nil
 }

@@ -95,6 +95,7 @@ func (r *restarting) checkCluster(ctx context.Context, p *Plan) error {
 	if refusal == nil || !errors.Is(busy, maintain.ErrLocked) {
 		return refusal
 	}
+	p.isGuardDeferred = true
 	p.warn("%v; the restart waits for that, and only then checks whether the cluster can spare this member", busy)
 	return nil
 }

@@ -271,6 +271,9 @@ func (e *evidence) finishEarly(ctx context.Context, early *earlyEvidence, opts c
 	// Without quorum, no API server serves Secrets, and the answers can take long. A stopped node may not see the quorum.
 	if early.keys != nil && (e.known.HasQuorum || e.known.State == thisnode.Silent) {
 		e.keys = <-early.keys
+		if e.keys.NotCompared != "" {
+			e.gap(e.own, problem.GroupNode, e.keys.NotCompared)
+		}
 	}
 	if early.backup != nil {
 		e.compareWithBackups(ctx, early.backup, opts)

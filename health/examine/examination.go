@@ -72,6 +72,8 @@ type Inputs struct {
 	FailedBackups []FailedBackup
 	// CompareKeys, if set, compares the encryption keys of this node's API server with those of the others.
 	CompareKeys func(context.Context) KeyMismatch
+	// HasOwnEncryption means that "secrets encrypt" has set up the API server of this node.
+	HasOwnEncryption bool
 	// OpenBackups opens their store, which can take as long as any request to it. It is nil without a repository,
 	// and if IsDeciding. withRole allows a request to the metadata service of a cloud.
 	OpenBackups func(ctx context.Context, withRole bool) (store.Store, error)
@@ -81,6 +83,8 @@ type Inputs struct {
 type KeyMismatch struct {
 	Evidence string
 	Repair   hint.Steps
+	// NotCompared says why the keys of some API servers were not compared, or is "".
+	NotCompared string
 }
 
 // Examine is health.Check with all the evidence, but leaves it to the caller to render the advice. The report is complete

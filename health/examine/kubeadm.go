@@ -88,6 +88,9 @@ func droppedEdits(e *evidence) (notes []problem.Problem) {
 	if len(dropped.APIFlags) > 0 {
 		evidence := "kubeadm upgrade would start the API server without " + strings.Join(dropped.APIFlags, " and ") + unless + "that setting"
 		add := hint.Step{Why: "when every control-plane node has the file, add each flag to apiServer.extraArgs, and the file's directory to extraVolumes", Command: editKubeadmConfig}
+		if e.HasOwnEncryption {
+			add = hint.Step{Where: hint.On(hint.ThisNode), Why: "finish the encryption, unless that command still runs; it edits kubeadm-config when every API server has the key", Command: distro.EncryptCommand}
+		}
 		notes = append(notes, problem.New(problem.Info, problem.KubeadmConfigLacks, evidence, "").WithSteps(add))
 	}
 	return e.ofOwnMember(notes)

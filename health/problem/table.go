@@ -154,7 +154,7 @@ func Table() []Row {
 		{APIServerRefused, GroupNode, "etcd's authentication refuses the API server", nil},
 		{APIServerCrashes, GroupNode, "the API server has ended with an error; it is a warning if that happens at each start", nil},
 		{APIServerCannotDecrypt, GroupNode, "the API server lacks the key of stored objects", nil},
-		{APIServerKeysDiffer, GroupNode, "an API server lacks the encryption key with which that of this node writes, or the reverse", nil},
+		{APIServerKeysDiffer, GroupNode, "an API server lacks or may lack the encryption key with which that of this node writes, or the reverse", nil},
 		{APIServerOlderThanRestore, GroupNode, "the API server has run since before a restore, and can serve old objects", nil},
 		{APIServerHeld, GroupNode, "a node command holds the API server stopped", nil},
 		{APIServerMoved, GroupNode, "the manifest of the API server was moved away", nil},

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/machine"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/node/internal/apiserver"
 )
 
 // keySet has the keys with which an API server reads Secrets. It writes with the first one.
@@ -69,15 +70,48 @@ type Mismatch struct {
 	Repair, Afterward hint.Steps
 	// KeepsKeys means that the API server of this node runs, and that a restart keeps the key with which it writes, and drops none.
 	KeepsKeys bool
+	// NotCompared names the running API servers whose configurations this node does not know, or is "". See WithSecrets.
+	NotCompared string
+	// MayHaveKey means that the only problem is that those API servers are not proven to have the key.
+	MayHaveKey bool
+
+	unknown []server
+	// file and config are those of the comparison. Its rings must stay out, because a format verb would show their keys.
+	file   string
+	config *kube.EncryptionConfig
+}
+
+// WithSecrets judges the API servers that were not compared. They can read what this one writes if a stored Secret
+// already has its key. Otherwise nothing shows that they have that key, which counts as a mismatch.
+func (m Mismatch) WithSecrets(ctx context.Context, stored []apiserver.Sample) Mismatch {
+	if m.Evidence != "" || m.unknown == nil || apiserver.HasWritingKey(ctx, m.config, stored) {
+		return m
+	}
+	key := describeKey(keysOf(m.config)[0])
+	m.Evidence = fmt.Sprintf("%s an unknown encryption configuration, and may lack %s: that of this node is set to write with it, and no stored Secret has it yet",
+		subject(m.unknown, "has", "have"), key)
+	m.Repair, m.NotCompared = checkKey(m.unknown, m.file, key), ""
+	m.MayHaveKey = len(apiserver.Unreadable(ctx, m.config, stored)) == 0
+	return m
+}
+
+// subject begins a sentence about some API servers, with the fitting form of a verb.
+func subject(servers []server, singular, plural string) string {
+	if len(servers) == 1 {
+		return "the API server of " + servers[0].name + " " + singular
+	}
+	return "the API servers of " + placeOf(servers).String() + " " + plural
 }
 
 // comparison is what a node knows before its API server starts.
 type comparison struct {
-	file     string // with which it will start, or ""
-	keys     keySet // of that file
-	own      ring   // empty unless that file is File, and has the form of a ring
-	received ring
-	known    catalog
+	file   string                 // with which it will start, or ""
+	config *kube.EncryptionConfig // of that file
+	keys   keySet                 // of that file
+	// own and received are empty unless their files have the lines of a ring, on which the printed repairs rely. own is also
+	// empty unless the API server uses File.
+	own, received ring
+	known         catalog
 	// fileWith names a file of this node that has a key.
 	fileWith map[kube.KeyID]string
 }
@@ -96,6 +130,15 @@ func Compare(ctx context.Context, root machine.Root, n distro.Node, others func(
 	defer a.Close()
 	servers := a.askEach(ctx, others())
 	found := c.judge(servers[1:])
+	for _, other := range servers[1:] { // judge has sorted them
+		if other.err == nil && c.known.keysOf(other) == nil {
+			found.unknown = append(found.unknown, other)
+		}
+	}
+	if found.unknown != nil {
+		found.file, found.config = c.file, c.config
+		found.NotCompared = "the encryption keys were not compared, because " + subject(found.unknown, "has", "have") + " a configuration that this node does not know"
+	}
 	if loaded := c.known.keysOf(servers[0]); loaded != nil {
 		found.KeepsKeys = loaded[0] == c.keys[0] && !slices.ContainsFunc(loaded, func(k kube.KeyID) bool { return !slices.Contains(c.keys, k) })
 	} else {
@@ -111,14 +154,21 @@ func readComparison(root machine.Root, n distro.Node) (c comparison, isKnown boo
 	}
 	c = comparison{file: n.EncryptionConfig, keys: keysOf(nil), known: ring{}.catalog(), fileWith: map[kube.KeyID]string{}}
 	for _, file := range []string{draftFile, ReceivedFile, File} {
-		r, _ := readRing(root, file) // another form has no known stages
+		raw, _ := read(root, file)
+		r, err := parseRing(raw)
+		if err != nil { // another form has no known stages
+			continue
+		}
+		c.known[hashOf(raw)] = r.keySet()
 		maps.Copy(c.known, r.catalog())
 		for _, key := range r.keySet() {
 			c.fileWith[key] = file
 		}
-		if file == ReceivedFile {
+		switch {
+		case !r.isWrittenAs(raw):
+		case file == ReceivedFile:
 			c.received = r
-		} else if file == File && c.file == File {
+		case file == File && c.file == File:
 			c.own = r
 		}
 	}
@@ -130,7 +180,7 @@ func readComparison(root machine.Root, n distro.Node) (c comparison, isKnown boo
 	if err != nil {
 		return c, false
 	}
-	c.keys = keysOf(config)
+	c.config, c.keys = config, keysOf(config)
 	c.known[hashOf(raw)] = c.keys
 	return c, true
 }
@@ -165,14 +215,10 @@ func (a api) askAlone(ctx context.Context, s *server) error {
 }
 
 func (c comparison) judge(others []server) Mismatch {
+	slices.SortFunc(others, func(a, b server) int { return cmp.Compare(a.name, b.name) })
 	if lacking, _ := c.known.without(c.keys[0], others); lacking != nil {
-		slices.SortFunc(lacking, func(a, b server) int { return cmp.Compare(a.name, b.name) })
-		subject := "the API server of " + lacking[0].name + " lacks"
-		if len(lacking) > 1 {
-			subject = "the API servers of " + placeOf(lacking).String() + " lack"
-		}
 		found := c.shareKey(lacking)
-		found.Evidence = fmt.Sprintf("%s %s, with which that of this node is set to write Secrets", subject, describeKey(c.keys[0]))
+		found.Evidence = fmt.Sprintf("%s %s, with which that of this node is set to write Secrets", subject(lacking, "lacks", "lack"), describeKey(c.keys[0]))
 		return found
 	}
 	for _, other := range others {

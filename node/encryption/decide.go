@@ -34,6 +34,8 @@ type state struct {
 	cluster
 	received, draft ring
 	receivedErr     error // why ReceivedFile cannot be used
+	// reportsEdited means that the API server of this node has loaded the ring of File with other comments or layout.
+	reportsEdited bool
 }
 
 // goal is what the operator has agreed to.
@@ -70,9 +72,11 @@ type Waiting struct {
 // decide returns the next step. Its error is a refusal.
 func (s state) decide(g goal) (decision, error) {
 	target, err := s.target(g)
-	switch {
+	switch tidying, isUntidy := s.tidy(); {
 	case err != nil:
 		return decision{}, err
+	case isUntidy:
+		return tidying, nil
 	case s.lacksClaimedKey() && target.isEmpty():
 		return s.awaitFile(), nil
 	}
@@ -92,10 +96,28 @@ func (s state) decide(g goal) (decision, error) {
 		return step(ConfirmStored)
 	case !s.own.covers(target):
 		return s.gate(target, target.staged(), StageKey), nil
-	case s.isUntidy:
+	case s.isShared:
 		return step(ProtectFile)
 	}
 	return s.decideWithFile(), nil
+}
+
+// tidy returns the step toward an API server that reports the hash of its ring, by which the other nodes recognize it. That
+// changes no key, so it does not wait for unknown configurations, which may have comments too.
+func (s state) tidy() (d decision, isNeeded bool) {
+	switch {
+	case slices.ContainsFunc(s.servers, func(one server) bool { return one.err != nil }):
+		return d, false
+	case s.reportsEdited && s.manifest.edited != nil: // without a reload, no later run would know what it has loaded
+		return decision{action: Restart, target: s.own}, true
+	case s.editedHash != "":
+		return decision{action: ProtectFile, target: s.own}, true
+	}
+	return s.awaitReload(), s.reportsEdited
+}
+
+func (s state) awaitReload() decision {
+	return decision{action: Wait, target: s.own, wait: Waiting{Reason: "the API server of this node has not loaded the file yet, which takes up to a minute", isBrief: true}}
 }
 
 // decideWithFile goes on when File has the key of the claim, and all API servers answer.
@@ -109,7 +131,7 @@ func (s state) decideWithFile() decision {
 		}
 		return s.gate(s.own, s.own, Restart)
 	case !isLoaded:
-		return decision{action: Wait, target: s.own, wait: Waiting{Reason: "the API server of this node has not loaded the file yet, which takes up to a minute", isBrief: true}}
+		return s.awaitReload()
 	}
 	if lacking := s.unproven(s.own, len(s.own.keys)); lacking != nil {
 		return s.awaitKey(s.own, lacking)
@@ -282,6 +304,7 @@ func (s state) awaitServers(target ring, creates bool) (d decision, isHeld bool)
 		if i := slices.IndexFunc(foreign, func(one server) bool { return one.address != s.servers[0].address }); i >= 0 {
 			next = hint.Steps{
 				{Where: hint.OnNodes(foreign[i].name), Why: "if its file has all keys of this node and a newer one, copy it here, and run the command again", Command: copyCommand(s.servers[0])},
+				{Or: true, If: "its file differs only in comments or layout", Where: hint.OnNodes(foreign[i].name), Why: "remove those differences, and then go on here", Command: distro.EncryptCommand},
 				{Or: true, If: "the files differ in another way", Why: "make them equal by hand, without dropping a key"},
 			}
 		}

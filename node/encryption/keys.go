@@ -6,9 +6,14 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdkit/etcdkit/internal/files/text"
 )
 
 const (
@@ -49,6 +54,13 @@ func (k key) line() string {
 	return "  - secretbox: {keys: [{name: " + k.name + ", secret: " + k.secret + "}]}\n"
 }
 
+// fitsLine reports whether a key needs no quotes, also in the YAML 1.1 of an API server. A name is printed, so it must be
+// too short to be a key.
+func (k key) fitsLine() bool {
+	isBool := slices.Contains([]string{"y", "n", "yes", "no", "on", "off"}, strings.ToLower(k.name))
+	return !isBool && regexp.MustCompile(`^[\w-]{1,24} [A-Za-z0-9+/]{43}=$`).MatchString(k.name+" "+k.secret)
+}
+
 // ring is the content of an encryption configuration. The zero value stands for none. Each ring has exactly one text, so
 // the hash that an API server reports tells which keys it has, and with which one it encrypts.
 type ring struct {
@@ -86,16 +98,16 @@ func (r ring) covers(other ring) bool {
 }
 
 func (r ring) text() []byte {
-	var text strings.Builder
-	text.WriteString(fileHead)
+	var lines strings.Builder
+	lines.WriteString(fileHead)
 	for _, k := range slices.Backward(r.keys[:r.writer()]) {
-		text.WriteString(k.line())
+		lines.WriteString(k.line())
 	}
-	text.WriteString(identityLine)
+	lines.WriteString(identityLine)
 	for _, k := range r.keys[r.writer():] {
-		text.WriteString(k.line())
+		lines.WriteString(k.line())
 	}
-	return []byte(text.String())
+	return []byte(lines.String())
 }
 
 // hash returns what an API server reports that has loaded the ring.
@@ -130,22 +142,41 @@ func (r ring) recognize(hash string) (found ring, isKnown bool) {
 	return ring{}, false
 }
 
-// parseRing accepts the text of a ring, also with the line ends that a copy through Windows or a terminal leaves.
+// isWrittenAs reports whether a text has the lines of the ring, with any line ends.
+func (r ring) isWrittenAs(raw []byte) bool {
+	return strings.TrimRight(strings.ReplaceAll(string(raw), "\r\n", "\n"), "\n")+"\n" == string(r.text())
+}
+
+// parseRing accepts the text of a ring with any comments and layout. Writing the ring back loses nothing else.
 func parseRing(raw []byte) (ring, error) {
-	text := strings.TrimRight(strings.ReplaceAll(string(raw), "\r\n", "\n"), "\n") + "\n"
-	// A name is printed, so it is too short to be a key.
-	keyLine := regexp.MustCompile(`\{name: ([\w-]{1,24}), secret: ([A-Za-z0-9+/]{43}=)\}`)
-	keysIn := func(part string) (keys []key) {
-		for _, found := range keyLine.FindAllStringSubmatch(part, -1) {
-			keys = append(keys, key{name: found[1], secret: found[2]})
+	var file struct {
+		Resources []struct {
+			Providers []struct {
+				Secretbox struct {
+					Keys []struct{ Name, Secret string }
+				}
+			}
 		}
-		return keys
 	}
-	before, after, _ := strings.Cut(text, identityLine)
-	older := keysIn(before)
-	slices.Reverse(older)
-	r := ring{keys: slices.Concat(older, keysIn(after)), isActive: after == ""}
-	if r.isEmpty() || string(r.text()) != text {
+	var given, wanted any
+	doc, err := text.ParseYAML(raw)
+	if err != nil || doc.Root == nil || doc.Next != 0 || doc.Root.Decode(&file) != nil || doc.Root.Decode(&given) != nil || len(file.Resources) != 1 {
+		return ring{}, errOtherForm
+	}
+	var r ring
+	for _, provider := range file.Resources[0].Providers {
+		keys := provider.Secretbox.Keys
+		switch {
+		case len(keys) == 0: // identity
+			slices.Reverse(r.keys)
+		case !(key{keys[0].Name, keys[0].Secret}).fitsLine():
+			return ring{}, errOtherForm
+		default:
+			r.keys = append(r.keys, key{keys[0].Name, keys[0].Secret})
+		}
+		r.isActive = len(keys) == 0
+	}
+	if r.isEmpty() || yaml.Unmarshal(r.text(), &wanted) != nil || !reflect.DeepEqual(given, wanted) {
 		return ring{}, errOtherForm
 	}
 	return r, nil

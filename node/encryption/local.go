@@ -64,8 +64,9 @@ type local struct {
 	manifest  manifest
 	isStopped bool // the manifest is where a stop puts it
 	own       ring
-	// isUntidy means that File has other line ends than its ring, or that other users can read it.
-	isUntidy bool
+	// editedHash is the hash of File if that differs from the text of its ring in comments or layout, and otherwise "".
+	editedHash string
+	isShared   bool // other users have access to File
 }
 
 // readLocal refuses a node that is not plain kubeadm, or whose configuration is not understood.
@@ -111,15 +112,17 @@ func (l *local) readOwn(root machine.Root) error {
 		return err
 	}
 	l.own, err = parseRing(raw)
-	isExact := err == nil && bytes.Equal(raw, l.own.text())
 	switch {
-	case isUsed && !isExact:
+	case isUsed && err != nil:
 		return notUnderstood(root, File)
 	case err != nil:
 		return hint.With(refuse("cannot use %s: %v", File, err),
 			"the API server of this node does not use it: if it is a failed copy, move it away, and run the command again")
 	}
-	l.isUntidy = !isExact || isShared(root, File)
+	if !bytes.Equal(raw, l.own.text()) {
+		l.editedHash = hashOf(raw)
+	}
+	l.isShared = isShared(root, File)
 	return nil
 }
 
@@ -151,6 +154,9 @@ func notUnderstood(root machine.Root, file string) error {
 	config, err := kube.ParseEncryptionConfig(raw)
 	if err == nil && len(config.KMSPlugins()) > 0 {
 		return unsupported("%s uses a KMS plugin, which manages its own keys", file)
+	}
+	if file == File {
+		return unsupported("etcdkit changes only a configuration that it has written, and %s differs from that in more than comments and layout", File)
 	}
 	return unsupported("the API server uses %s, and etcdkit changes only a configuration that it has written, at %s", file, File)
 }
@@ -240,6 +246,12 @@ func connectAsNode(root machine.Root, n distro.Node, timeout time.Duration) (api
 		return api{}, errors.New("the manifest of the API server is not from kubeadm")
 	}
 	return connect(root, m, timeout)
+}
+
+// IsSetUp reports whether the API server of a node has the file, the flags and the mount that distro.EncryptCommand gives it.
+func IsSetUp(root machine.Root, n distro.Node) bool {
+	l, err := readLocal(root, n)
+	return err == nil && l.manifest.edited == nil
 }
 
 // IsInUse reports whether the API server of a node has a configuration that this package has written.

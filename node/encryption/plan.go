@@ -75,6 +75,8 @@ type Plan struct {
 	host Host
 	api  api
 	goal goal
+	// tidyHashes has the hash of the ring for each edited text that File has had. An API server may still report that text.
+	tidyHashes map[string]string
 }
 
 // NewPlan checks the node and its cluster, and changes nothing. The caller closes the plan.
@@ -83,7 +85,7 @@ func NewPlan(ctx context.Context, root machine.Root, n distro.Node, host Host, o
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Options: opts, root: root, node: n, host: host}
+	p := &Plan{Options: opts, root: root, node: n, host: host, tidyHashes: map[string]string{}}
 	p.api, err = connect(root, l.manifest, opts.Timeout)
 	if err != nil {
 		return nil, err
@@ -101,6 +103,9 @@ func NewPlan(ctx context.Context, root machine.Root, n distro.Node, host Host, o
 	if err != nil {
 		p.Close()
 		return nil, err
+	}
+	if l.editedHash != "" {
+		p.Notes = append(p.Notes, "the comments and the layout of "+File+" will be lost, because the nodes recognize each other's keys by the hash of that file")
 	}
 	return p, nil
 }
@@ -121,6 +126,15 @@ func (p *Plan) look(ctx context.Context) (s state, err error) {
 		return s, fmt.Errorf("list the members of etcd: %w", err)
 	}
 	s.cluster, err = p.api.look(ctx, members)
+	if s.editedHash != "" {
+		p.tidyHashes[s.editedHash] = s.own.hash()
+	}
+	for i, one := range s.servers {
+		if hash, isEdited := p.tidyHashes[one.hash]; isEdited {
+			s.servers[i].hash = hash
+			s.reportsEdited = s.reportsEdited || (i == 0 && hash == s.own.hash())
+		}
+	}
 	return s, err
 }
 
@@ -159,8 +173,18 @@ func (p *Plan) planFrom(ctx context.Context, s state) error {
 	isUnfinished := s.lacksClaimedKey() || (!s.own.isEmpty() && !s.own.isActive) || (s.claim.hash == s.own.staged().hash() && s.claim.hash != "" && !s.claim.isDone)
 	p.goal = goal{creates: !isUnfinished && (p.Rotate || s.own.isEmpty()), base: s.own.hash()}
 	p.goal.confirmsEarly = !p.goal.creates
+	tidying, isUntidy := s.tidy()
+	if isUntidy { // the rest of the plan begins after that
+		p.Steps = []Step{describe(ProtectFile, "")}
+		s.editedHash, s.isShared, s.reportsEdited = "", false, false
+	}
+	restartsFirst := tidying.action == Restart
+	if restartsFirst {
+		p.Steps, s.manifest.edited = append(p.Steps, describe(Restart, "")), nil
+	}
 	d, err := s.decide(p.goal)
-	if err != nil || d.obstacle != nil {
+	// Nodes with different comments are obstacles to each other, until each one has tidied its file.
+	if err != nil || (d.obstacle != nil && (!isUntidy || p.goal.creates)) {
 		return errors.Join(err, d.obstacle)
 	}
 	p.Node, p.Key = s.servers[0].name, d.target.name()
@@ -169,10 +193,10 @@ func (p *Plan) planFrom(ctx context.Context, s state) error {
 		if err := p.checkCreation(ctx, s); err != nil {
 			return err
 		}
-		p.Steps = []Step{describe(CreateKey, "")}
+		p.Steps = append(p.Steps, describe(CreateKey, ""))
 	case d.target.isEmpty():
 		p.Key = s.claim.key
-		p.Steps = []Step{{Wait, "wait until " + s.claimedFile() + " is at " + ReceivedFile}}
+		p.Steps = append(p.Steps, Step{Wait, "wait until " + s.claimedFile() + " is at " + ReceivedFile})
 	}
 	if p.Rotate && d.action != CreateKey {
 		p.Notes = append(p.Notes, "the change to the key "+p.Key+" is not finished, so this run continues it, and creates no key")
@@ -181,7 +205,7 @@ func (p *Plan) planFrom(ctx context.Context, s state) error {
 		p.Warn(ReceivedFile + " is not private; the command keeps the key with the mode 0600, and deletes this copy")
 	}
 	p.Steps = append(p.Steps, p.laterSteps(s, d.target)...)
-	if err := p.checkKeyStored(p.Key); err != nil || !s.mayRestart(d.target) {
+	if err := p.checkKeyStored(p.Key); err != nil || (!restartsFirst && !s.mayRestart(d.target)) {
 		return err
 	}
 	return p.host.CanRestart(ctx)
@@ -225,7 +249,7 @@ func (p *Plan) laterSteps(s state, target ring) (steps []Step) {
 		}
 	}
 	add(!isStaged, describe(StageKey, p.Key))
-	add(isStaged && s.isUntidy, describe(ProtectFile, p.Key))
+	add(isStaged && (s.isShared || s.editedHash != ""), describe(ProtectFile, p.Key))
 	add(s.mayRestart(target), describe(Restart, p.Key))
 	add(!isActive, Step{Wait, "wait until every API server has the key"})
 	add(!s.claim.isStored || s.claim.key != p.Key, describe(ConfirmStored, p.Key))
@@ -246,7 +270,7 @@ func describe(action Action, name string) Step {
 		AnnounceKey:    "announce the name of " + key + " to the other nodes",
 		ConfirmStored:  "have you confirm that " + key + " is stored outside the cluster",
 		StageKey:       "put " + key + " into " + File + ", only to decrypt",
-		ProtectFile:    "write " + File + " anew, with the mode 0600",
+		ProtectFile:    "write " + File + " again, without comments, and with the mode 0600",
 		Restart:        "add the file to the manifest of the API server, and restart that",
 		EditKubeadm:    "add the file to the ConfigMap kubeadm-config, so that upgrades keep it",
 		Activate:       "encrypt with " + key + " on this node",

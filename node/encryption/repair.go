@@ -1,6 +1,8 @@
 package encryption
 
 import (
+	"cmp"
+
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -32,6 +34,15 @@ func (c comparison) shareKey(lacking []server) Mismatch {
 		Where: where, Command: distro.RestartCommand,
 		Why: "add the providers in " + c.file + " of this node to the end of the API server's --" + flagFile + ", or after identity in a new file; then restart one node at a time",
 	}}}
+}
+
+// checkKey says what to compare on API servers whose configurations are unknown.
+func checkKey(unknown []server, file, key string) hint.Steps {
+	where := placeOf(unknown)
+	return hint.Steps{
+		{Where: where, Why: "compare the file in --" + flagFile + " with " + cmp.Or(file, "the settings") + " of this node: the API server must have loaded " + key + ", with the same value"},
+		{If: "an API server lacks it", Where: where, Why: "add it after the present keys, and restart one node at a time", Command: distro.RestartCommand},
+	}
 }
 
 // stageCommand moves the first line with the name of the newest key behind identity. It only swaps two parts of File, so it

@@ -224,7 +224,7 @@ func (r *run) edit(ctx context.Context, s state, d decision) error {
 	case Activate:
 		return r.install(d.target.active())
 	}
-	return r.install(s.own)
+	return writeRing(r.root, File, s.own) // the draft may still have the key of the claim
 }
 
 // create writes the key before it claims it, so that no claim names a key that does not exist. A draft that has lost the
@@ -284,7 +284,7 @@ func removeFile(path string) error {
 	return nil
 }
 
-// editManifest changes the manifest while it is where the kubelet does not see it.
+// editManifest changes the manifest while it is where the kubelet does not see it. It also tidies File.
 func (r *run) editManifest(context.Context) error {
 	l, err := readLocal(r.root, r.node)
 	if err != nil || l.manifest.edited == nil {
@@ -292,6 +292,11 @@ func (r *run) editManifest(context.Context) error {
 	}
 	if !l.isStopped {
 		return errors.New("somebody has put back the manifest of the API server")
+	}
+	if l.editedHash != "" {
+		if err := writeRing(r.root, File, l.own); err != nil {
+			return err
+		}
 	}
 	file := r.root.Path(r.node.APIServer.StoppedManifest())
 	info, err := os.Stat(file)

@@ -360,7 +360,7 @@ func TestRefusalsBeforeAnyChange(t *testing.T) {
 		{"this node has Kubernetes 1.33", func(n *mockNode) { n.editManifest("v1.34.3", "v1.33.4") }, false},
 		{"cp2 has Kubernetes 1.33", func(n *mockNode) { n.nodes[1].version = "v1.33.4" }, false},
 		{"KMS plugin", func(n *mockNode) { n.configureByHand(kms) }, false},
-		{"only a configuration that it has written", func(n *mockNode) { n.configureByHand(activeByHand + "# mine\n") }, false},
+		{"in more than comments and layout", func(n *mockNode) { n.configureByHand(strings.Replace(activeByHand, "secrets", "secrets, pods", 1)) }, false},
 		{"uses /etc/enc.yaml", func(n *mockNode) { n.editManifest("    image:", "    - --"+flagFile+"=/etc/enc.yaml\n    image:") }, false},
 		{"that file is missing", func(n *mockNode) { n.configureByHand(activeByHand); _ = os.Remove(n.root.Path(File)) }, false},
 		{"into another etcd", func(n *mockNode) {

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/node"
+	"github.com/etcdkit/etcdkit/node/encryption"
 )
 
 // DefaultSample is the time between two readings of the metrics, unless the user chooses another.
@@ -77,6 +78,7 @@ func describeUnread(err error) string {
 // Examine returns the report and its verdict as an error. App.AdviseNext renders its advice.
 func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options) (verdict.Report, error) {
 	given := examine.Inputs{Job: x.machine().Unfinished(ctx), Backups: x.backups(), FailedBackups: x.failedBackups(), CompareKeys: x.compareKeys}
+	given.HasOwnEncryption = encryption.IsSetUp(x.Root, x.Node)
 	if given.Backups.Repository != "" && !x.IsDeciding {
 		given.OpenBackups = x.storeOpener(given.Backups.Repository)
 	}
@@ -85,7 +87,7 @@ func (x *Examiner) Examine(ctx context.Context, access ask.Access, endpoints []s
 
 func (x *Examiner) compareKeys(ctx context.Context) examine.KeyMismatch {
 	found := x.machine().CompareKeys(ctx)
-	return examine.KeyMismatch{Evidence: found.Evidence, Repair: slices.Concat(found.Repair, found.Afterward)}
+	return examine.KeyMismatch{Evidence: found.Evidence, Repair: slices.Concat(found.Repair, found.Afterward), NotCompared: found.NotCompared}
 }
 
 // machine returns this machine as the node commands see it.

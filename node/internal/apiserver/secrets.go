@@ -76,6 +76,22 @@ func Samples(ctx context.Context, keys keyspace.Source, prefix string) (all []Sa
 	return all, err
 }
 
+// HasWritingKey reports whether one of the Secrets is stored with the key or the provider with which a configuration writes.
+// Clear text also passes if there is no Secret.
+func HasWritingKey(ctx context.Context, config *kube.EncryptionConfig, samples []Sample) bool {
+	key := config.KeyIDs(kube.GroupResource{Resource: "secrets"})[0]
+	if key.Provider == kube.Identity {
+		return len(samples) == 0 || slices.ContainsFunc(samples, func(s Sample) bool { return !s.IsEncrypted() })
+	}
+	return slices.ContainsFunc(samples, func(s Sample) bool {
+		if s.Storage.Provider != key.Provider || key.Name == "" { // a KMS plugin knows its keys
+			return s.Storage.Provider == key.Provider
+		}
+		needsLaterKey, err := kube.NewOpener(config, nil).Test(ctx, s.Object, s.Key, s.Value) // two keys can have one name
+		return err == nil && !needsLaterKey && config.Classify(s.Value, true).Key == key.Name
+	})
+}
+
 // Unreadable returns the Secrets that an API server cannot read with a configuration, which is nil if it has none.
 // It asks no KMS plugin, so a Secret counts as readable if the configuration names its plugin.
 func Unreadable(ctx context.Context, config *kube.EncryptionConfig, samples []Sample) []Sample {
