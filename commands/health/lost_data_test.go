@@ -45,7 +45,17 @@ func (w *workstation) run(want int, line string) string {
 	return out.String()
 }
 
-const strictHealth = "health --strict --sample 0 --max-latency 1m"
+const (
+	hastyHealth  = "health --strict --sample 0 --max-latency 1m"
+	strictHealth = hastyHealth + " --command-timeout 5m"
+)
+
+func (w *workstation) wantNoComparison() {
+	w.t.Helper()
+	if out := w.run(0, hastyHealth); !strings.Contains(out, "not compared with the backups") || strings.Contains(out, "warning") {
+		w.t.Errorf("the report of a well cluster whose store fails:\n%s", out)
+	}
+}
 
 func (w *workstation) wantNoWordOfBackups() {
 	w.t.Helper()
@@ -76,7 +86,11 @@ func TestHealthOnAWorkstationReportsDeletedKeysUntilARestore(t *testing.T) {
 	w.wantNoWordOfBackups()
 	for range 2 { // the second loss is that of a restored cluster
 		w.run(0, "del --prefix /app/ --yes")
+		early := w.run(3, strictHealth)
 		backup := w.wantLoss()
+		if !strings.Contains(early, "snapshot restore "+backup) {
+			t.Errorf("want the restore of %s before the next save:\n%s", backup, early)
+		}
 		m.Stop()
 		w.run(0, fmt.Sprintf("snapshot restore %s --move-aside --data-dir %s --name %s --initial-cluster %s --initial-cluster-token same", backup, m.DataDir, m.Name, cluster.InitialCluster()))
 		m.Start()
@@ -86,7 +100,7 @@ func TestHealthOnAWorkstationReportsDeletedKeysUntilARestore(t *testing.T) {
 	}
 }
 
-func TestHealthOnAWorkstationIsSilentAboutAStoreThatItCannotRead(t *testing.T) {
+func TestHealthOnAWorkstationGivesNoWarningForAStoreThatItCannotRead(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int32
 	metadata := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -97,10 +111,10 @@ func TestHealthOnAWorkstationIsSilentAboutAStoreThatItCannotRead(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer silent.Close()
 	endpoint := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
-	newWorkstation(t, "{url: "+t.TempDir()+"/unmounted/}", endpoint).wantNoWordOfBackups()
+	newWorkstation(t, "{url: "+t.TempDir()+"/unmounted/}", endpoint).wantNoComparison()
 
 	w := newWorkstation(t, "{url: 's3://backups/', insecureSkipVerify: true, endpoint: '"+silent.URL+"'}", endpoint)
-	w.wantNoWordOfBackups()
+	w.wantNoWordOfBackups() // it has no credentials
 	w = newWorkstation(t, "{url: 'azblob://backups/', azureEndpoint: '"+strings.Replace(silent.URL, "http:", "https:", 1)+"'}", endpoint)
 	w.environ = append(w.environ, "AZURE_STORAGE_ACCOUNT=account", "AZURE_POD_IDENTITY_AUTHORITY_HOST="+metadata.URL)
 	w.wantNoWordOfBackups()

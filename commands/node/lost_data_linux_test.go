@@ -75,6 +75,40 @@ func TestHealthNoticesAClusterThatHasStartedEmpty(t *testing.T) {
 	m.want(0, "snapshot save @main", "!ANOTHER CLUSTER")
 }
 
+func TestHealthNoticesDeletedKeysBeforeTheNextBackup(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	const patient = quickHealth + " --command-timeout 5m --strict"
+	m := withBackups(t)
+	fill := func() {
+		for i := range 12 {
+			m.want(0, fmt.Sprintf("put new/%d v", i))
+		}
+		m.want(0, "snapshot save @main")
+	}
+	fill()
+	m.want(0, "del new/0 new/7 --range") // more than half, but a save would not mind
+	m.want(0, patient, "HEALTHY", "!not compared")
+	m.want(0, "del a --from-key")
+	out := m.want(3, patient, "most keys have vanished", "2 keys instead of 16")
+	m.want(0, regexp.MustCompile(`node restore @main\S*`).FindString(out)+" --yes")
+	m.want(0, patient, "HEALTHY", "!not compared")
+
+	m.want(0, "snapshot save @main")
+	must(t, os.Rename(m.root+"/var/lib/backups", m.root+"/var/lib/unmounted"))
+	m.want(0, patient, "HEALTHY", "not compared with the backups") // also in a restored cluster
+	must(t, os.Rename(m.root+"/var/lib/unmounted", m.root+"/var/lib/backups"))
+	m.want(0, "del a --from-key")
+	m.want(0, regexp.MustCompile(`snapshot save @main .*`).FindString(m.want(3, patient, "most keys have vanished")))
+	m.want(0, patient, "HEALTHY", "!not compared")
+
+	fill()
+	m.want(0, "snapshot save @main --queue")
+	m.want(0, "del a --from-key")
+	m.want(0, patient, "HEALTHY", "!not compared")
+}
+
 func TestHealthNotesAFailedBackupJob(t *testing.T) {
 	if !isolated(t) {
 		return

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/store"
 	"github.com/etcdkit/etcdkit/snapshot/timeline"
@@ -22,7 +23,7 @@ type backupReader struct {
 	location         string // ends with a slash
 	comparesRevision bool   // see thisnode.MayHaveStartedEmpty
 	open             func() (store.Store, error)
-	latest           func(context.Context, thisnode.Position) (thisnode.Backup, error) // see readLatest
+	latest           func(context.Context, thisnode.Position, snapshot.Getter) (thisnode.Backup, error) // see readLatest
 
 	needsRole chan struct{} // closed when the metadata service is asked
 	lacksRole atomic.Bool   // that request has not succeeded, or not yet
@@ -48,8 +49,9 @@ func (e *evidence) newBackupReader(ctx context.Context) *backupReader {
 	return r
 }
 
-// readLatest returns what the backups say about the cluster of a member. It is zero if there is nothing to compare.
-func (r *backupReader) readLatest(ctx context.Context, at thisnode.Position) (none thisnode.Backup, err error) {
+// readLatest returns what the backups say about the cluster of a member. It is zero if there is nothing to compare. get
+// reads the keys of the cluster, and is nil if it has no leader.
+func (r *backupReader) readLatest(ctx context.Context, at thisnode.Position, get snapshot.Getter) (none thisnode.Backup, err error) {
 	cluster := output.ID(at.ClusterID)
 	listing, lastID, err := r.list(ctx, cluster)
 	if err != nil || len(listing.Manifests) == 0 {
@@ -71,6 +73,15 @@ func (r *backupReader) readLatest(ctx context.Context, at thisnode.Position) (no
 	var b thisnode.Backup
 	if isLost {
 		b.Loss, b.LossNext = loss.Error(), loss.Advice(r.location)+"\nif the data is back already, the next backup ends this warning"
+	}
+	showsLowerRevision := r.comparesRevision && at.Revision < latest.EarliestRevision()
+	if get != nil && !isLost && !showsLowerRevision {
+		err = snapshot.CheckLiveKeys(ctx, get, view, latest)
+		if vanished, ok := errors.AsType[repository.Loss](err); ok {
+			b.Loss, b.LossNext = vanished.Error(), vanished.Advice(r.location)
+		} else if err != nil {
+			return none, err
+		}
 	}
 	if !r.comparesRevision || (isLost && loss.IsRollback()) {
 		return b, nil

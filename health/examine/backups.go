@@ -13,6 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/thisnode"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/store"
 )
 
 // A comparison shows whether a cluster has lost its data. Such a cluster works, so only its backups show the loss.
@@ -22,6 +24,7 @@ type comparison struct {
 	// isMemberBehind means that this member is behind the backup, and that the revision of the cluster is unknown. The other
 	// members may have the writes that it lacks.
 	isMemberBehind bool
+	lacksLeader    bool // so the keys were not compared
 }
 
 // A pendingComparison runs beside the check, because the store can be slow or down.
@@ -52,8 +55,8 @@ func compareInBackground(backups *backupReader, opts cluster.Options, compare fu
 }
 
 // compareMember compares the position of one member with the latest backup.
-func compareMember(ctx context.Context, at thisnode.Position, backups *backupReader) (comparison, error) {
-	backup, err := backups.latest(ctx, at)
+func compareMember(ctx context.Context, at thisnode.Position, get snapshot.Getter, backups *backupReader) (comparison, error) {
+	backup, err := backups.latest(ctx, at, get)
 	return comparison{latest: backup, revision: at.Revision, isMemberBehind: at.Revision < backup.Revision}, err
 }
 
@@ -70,7 +73,12 @@ func compareCluster(ctx context.Context, access ask.Access, endpoint string, bac
 		return comparison{}, err
 	}
 	at := thisnode.Position{ClusterID: status.Header.GetClusterId(), Revision: status.Header.GetRevision(), RaftIndex: status.RaftIndex}
-	found, err := compareMember(ctx, at, backups)
+	var get snapshot.Getter
+	if status.Leader != 0 {
+		get = client.Get
+	}
+	found, err := compareMember(ctx, at, get, backups)
+	found.lacksLeader = get == nil
 	if err != nil || !found.isMemberBehind || status.Leader == 0 {
 		return found, err
 	}
@@ -81,23 +89,27 @@ func compareCluster(ctx context.Context, access ask.Access, endpoint string, bac
 	return comparison{latest: found.latest, revision: resp.Header.GetRevision()}, nil
 }
 
-// compareWithBackups ends a comparison. Its revision, and its failure, only count if the member of this node may have started
-// empty, and has shown its position.
+// compareWithBackups ends a comparison. Its revision only counts if the member of this node may have started empty, and has
+// shown its position.
 func (e *evidence) compareWithBackups(ctx context.Context, p *pendingComparison, opts cluster.Options) {
 	var err error
 	switch status := e.known.Member.Status; {
 	case !p.backups.comparesRevision, e.own == "", status != nil && wasRestored(status.Revision, status.Index):
-		found, _ := p.await(ctx) // the jobs report a store that cannot be read
-		e.backup.latest = thisnode.Backup{Loss: found.latest.Loss, LossNext: found.latest.LossNext}
+		found, failure := p.await(ctx)
+		e.backup = comparison{latest: thisnode.Backup{Loss: found.latest.Loss, LossNext: found.latest.LossNext}, lacksLeader: found.lacksLeader}
+		// In an outage, the problems say why the cluster cannot be read. A workstation need not have access to the store.
+		if e.known.HasQuorum && e.ownOutage == nil && !errors.Is(failure, store.ErrConfig) {
+			err = failure
+		}
 	case status != nil && (e.known.HasQuorum || status.LeaderID == 0):
 		e.backup, err = p.await(ctx)
-		if errors.Is(err, errSlowStore) {
-			err = fmt.Errorf("%w; a longer --sample, such as 30s, gives the store more time", err)
-		}
 	case e.known.Member.Waiting:
 		e.backup, err = e.compareFiles(ctx, p.backups, opts)
 	}
-	if e.backup.isMemberBehind && e.known.HasQuorum {
+	if errors.Is(err, errSlowStore) {
+		err = fmt.Errorf("%w; a longer --sample, such as 30s, gives the store more time", err)
+	}
+	if (e.backup.isMemberBehind || e.backup.lacksLeader) && e.known.HasQuorum {
 		err = errors.New("the cluster had no leader at that moment; check again")
 	}
 	if err != nil && !errors.Is(err, errNoCredentials) {
@@ -115,7 +127,7 @@ func (e *evidence) compareFiles(ctx context.Context, backups *backupReader, opts
 	if err != nil {
 		return comparison{}, err
 	}
-	return compareInBackground(backups, opts, func() (comparison, error) { return compareMember(ctx, at, backups) }).await(ctx)
+	return compareInBackground(backups, opts, func() (comparison, error) { return compareMember(ctx, at, nil, backups) }).await(ctx)
 }
 
 // await returns the comparison if it has succeeded by its deadline, or by now if that is later. It never waits for the role of

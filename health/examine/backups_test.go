@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/thisnode"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
 )
 
@@ -49,7 +50,7 @@ func TestAWaitingMemberIsComparedWithItsBackupOrListedAsNotChecked(t *testing.T)
 			e.Node = distro.Node{Etcd: distro.Service{Manager: distro.Systemd}, MemberName: "a", DataDir: tc.dataDir, PeerURLs: []string{"http://a:2380"}}
 		}
 		e.known.Member.Waiting, e.overview.Scan = true, tc.peers
-		latest := func(context.Context, thisnode.Position) (thisnode.Backup, error) {
+		latest := func(context.Context, thisnode.Position, snapshot.Getter) (thisnode.Backup, error) {
 			return thisnode.Backup{Revision: tc.ofBackup}, nil
 		}
 		e.compareWithBackups(t.Context(), &pendingComparison{backups: &backupReader{comparesRevision: true, latest: latest}}, cluster.Options{Timeout: time.Hour})

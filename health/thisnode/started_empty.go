@@ -23,8 +23,8 @@ type Backup struct {
 	Revision int64
 	Time     time.Time
 
-	// Loss is set if a job has already saved the cluster without its data. LossNext says how to restore the data, or to
-	// accept its loss.
+	// Loss is set if a job has already saved the cluster without its data, or if most keys have vanished since this backup.
+	// LossNext says how to restore the data, or to accept its loss.
 	Loss, LossNext string
 }
 

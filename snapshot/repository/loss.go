@@ -110,6 +110,18 @@ func (v *View) findLoss(ctx context.Context, b *Backup) (*lossError, error) {
 	return e, nil
 }
 
+// LossIn returns the Loss that a running cluster shows since its newest backup, or nil. See timeline.Backup.WipeIn.
+func (v *View) LossIn(newest *Backup, live *Fingerprint, older int64) Loss {
+	found := v.Facts(newest).WipeIn(live.keys(), older)
+	if found == nil {
+		return nil
+	}
+	return &lossError{
+		wipes: timeline.Wipes{found}, cluster: newest.ClusterID, before: v.listing.stateOf(found.Last),
+		accept: []string{ShortID(newest.Name)}, isEncrypted: newest.Encrypted(),
+	}
+}
+
 // stateBefore returns the newest state with the data of the first loss, or nil.
 func (v *View) stateBefore(ctx context.Context, e *lossError) *State {
 	first := e.namedWipe()

@@ -222,6 +222,27 @@ func (b *Backup) WipeAfter(last *Backup) *Wipe {
 	return nil
 }
 
+// MayBeWipedAt reports whether a running cluster with so many keys, of any kind, can show a Wipe since its newest backup.
+func (b *Backup) MayBeWipedAt(keys int64) bool {
+	return b.isCounted() && !b.Keys.KeyStats.Queue && !b.History().WasQueue("") && 2*keys < b.Keys.KeyStats.Keys
+}
+
+// WipeIn returns the Wipe that a save of the running cluster would find after this backup, or nil. live must be counted, and is
+// made without values, so its sketch cannot show which objects were created again. Their create revisions do: older is the
+// number of its keys that the backup can have.
+func (b *Backup) WipeIn(live *Keys, older int64) *Wipe {
+	keys, stats := *live, *live.KeyStats
+	keys.KeyStats, stats.Sketch = &stats, ""
+	if b.Keys.KeyStats.Objects {
+		stats.Keys = older
+	}
+	e := (&Backup{Keys: &keys}).wipeSince([]*Backup{{Name: b.Name, Cluster: b.Cluster, Keys: b.Keys}})
+	if e != nil {
+		e.Last, e.First, e.ClusterNow, e.KeysNow = b, nil, b.Cluster, live.KeyStats.Keys
+	}
+	return e
+}
+
 func (b *Backup) isCounted() bool { return b.Keys != nil && b.Keys.KeyStats != nil }
 
 // isRestoredFrom reports whether a backup has the keys of an older one, and revisions that its own raft log has not created.
