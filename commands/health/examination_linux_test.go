@@ -125,6 +125,10 @@ func TestOnlyARestoreMakesAnOldAPIServerAProblem(t *testing.T) {
 	onNode(t, reference.Etcd37, func(n *node) {
 		n.must(os.Symlink("etcd", "/bin/kube-apiserver")) // any process of that name will do
 		api := exec.Command("/bin/kube-apiserver", "--data-dir=/api", "--listen-client-urls=http://127.0.0.1:1", "--advertise-client-urls=http://127.0.0.1:1", "--listen-peer-urls=http://127.0.0.1:2")
+		n.must(os.Symlink("etcd", "/bin/kube-scheduler"))
+		n.write("/etc/kubernetes/manifests/kube-scheduler.yaml", pod("kube-scheduler", "--leader-elect=false"))
+		scheduler := exec.Command("/bin/kube-scheduler", "--data-dir=/scheduler", "--listen-client-urls=http://127.0.0.1:3", "--advertise-client-urls=http://127.0.0.1:3", "--listen-peer-urls=http://127.0.0.1:4")
+		n.must(scheduler.Start())
 		n.must(api.Start())
 		server := n.plainPod(plainMember)
 		n.want(0, "snapshot save /s.db")
@@ -145,6 +149,8 @@ func TestOnlyARestoreMakesAnOldAPIServerAProblem(t *testing.T) {
 		restart(true)
 		n.want(0, lenient, "DEGRADED", "the API server has run since before the restore")
 		n.kill(api)
+		n.want(0, lenient, "DEGRADED", "the scheduler has run since before the restore")
+		n.kill(scheduler)
 		n.want(0, lenient, "!before the restore")
 	})
 }

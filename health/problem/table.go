@@ -155,7 +155,7 @@ func Table() []Row {
 		{APIServerCrashes, GroupNode, "the API server has ended with an error; it is a warning if that happens at each start", nil},
 		{APIServerCannotDecrypt, GroupNode, "the API server lacks the key of stored objects", nil},
 		{APIServerKeysDiffer, GroupNode, "an API server lacks or may lack the encryption key with which that of this node writes, or the reverse", nil},
-		{APIServerOlderThanRestore, GroupNode, "the API server has run since before a restore, and can serve old objects", nil},
+		{APIServerOlderThanRestore, GroupNode, "the API server or a controller has run since before a restore, and can have old objects", nil},
 		{APIServerHeld, GroupNode, "a node command holds the API server stopped", nil},
 		{APIServerMoved, GroupNode, "the manifest of the API server was moved away", nil},
 		{SecondEtcdDown, GroupNode, "a second etcd that the API server needs does not run", nil},

@@ -26,12 +26,14 @@ type Drift struct {
 
 	undecryptable string    // what the API server has just failed to decrypt, or ""
 	restored      time.Time // when the data of this node was restored, if the API server is older than that
+	missedRestore time.Time // the same, if a controller is
 }
 
 // ReadDrift reads the node whose files are below root.
 func ReadDrift(ctx context.Context, root machine.Root, n distro.Node, now time.Time) Drift {
 	d := Drift{undecryptable: undecryptable(ctx, root, n.APIServer, now), restored: n.RestoreSinceAPIServer(root)}
 	d.missingDisk, d.movedAPIServer = FindMissingDisk(root, n), n.MovedAPIServer(root)
+	d.missedRestore = n.RestoreSinceController(root)
 	d.configFile, d.unknownKeys = n.UnknownKeys(root)
 	d.startFaults = FindStartFaults(ctx, root, n, now)
 	if n.Etcd.Manager == distro.Kubelet {
@@ -156,7 +158,7 @@ func (f Facts) undecryptableObjects() []problem.Problem {
 }
 
 func (f Facts) outdatedAPIServer() []problem.Problem {
-	if f.Drift.restored.IsZero() || f.State != Answers {
+	if (f.Drift.restored.IsZero() && f.Drift.missedRestore.IsZero()) || f.State != Answers {
 		return nil
 	}
 	restart := hint.Step{Where: hint.On(hint.ThisNode), Why: "restart the API server, and then the controller manager, the scheduler and the kubelet"}
@@ -164,6 +166,10 @@ func (f Facts) outdatedAPIServer() []problem.Problem {
 		restart.Why, restart.Command = "restart the control plane", distro.RestartCommand
 	}
 	clients := hint.Step{If: "the restore had no --bump-revision", Why: "also restart the other kubelets, and all pods that watch objects, or they miss changes"}
+	if f.Drift.restored.IsZero() {
+		return advise(problem.Warning, problem.APIServerOlderThanRestore, hint.Steps{restart, clients},
+			"the controller manager or the scheduler has run since before the restore of %s, so it can miss all changes", output.Time(f.Drift.missedRestore))
+	}
 	return advise(problem.Warning, problem.APIServerOlderThanRestore, hint.Steps{restart, clients},
 		"the API server has run since before the restore of %s, so its cache can still have the objects from before", output.Time(f.Drift.restored))
 }

@@ -29,18 +29,23 @@ func (n Node) RestoreSinceAPIServer(root fs.FS) time.Time {
 // data. It then also misses all changes until the revision is as high again as it was. Even a younger one has loaded
 // those objects, if the API server is older.
 func (n Node) ControllersMissedRestore(root fs.FS) bool {
+	return !n.RestoreSinceController(root).IsZero() || !n.RestoreSinceAPIServer(root).IsZero()
+}
+
+// RestoreSinceController returns when the data of a node was restored, if one of its controllers has run since before then.
+func (n Node) RestoreSinceController(root fs.FS) time.Time {
 	restored := n.restoreTime()
 	if restored.IsZero() {
-		return false
+		return restored
 	}
 	for _, s := range ControllersOf(root) {
 		for _, pid := range ControllerPIDs(root, s) {
 			if hasStartedBefore(machine.ProcessOf(root, pid), restored) {
-				return true
+				return restored
 			}
 		}
 	}
-	return !n.RestoreSinceAPIServer(root).IsZero()
+	return time.Time{}
 }
 
 // restoreTime returns when the data of a node was restored, or zero if nothing shows a restore.
