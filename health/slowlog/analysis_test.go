@@ -77,6 +77,7 @@ func TestCauses(t *testing.T) {
 		"many writes":                                {[][]etcdlog.Event{at(0, 2000, write), at(0, 2, etcdlog.Event{Kind: etcdlog.Backlog, Took: second})}, "many-writes /app/jobs/ 10.0.0.8"},
 		"writes that waited":                         {[][]etcdlog.Event{at(0, 100, write)}, "unknown"},
 		"a stall":                                    {[][]etcdlog.Event{stall}, "processor"},
+		"a frozen leader across two slots":           {[][]etcdlog.Event{slices.Concat(election, at(4*second, 1, etcdlog.Event{Kind: etcdlog.PeerSilent})), at(12*second, 2, etcdlog.Event{Kind: etcdlog.LateHeartbeat, Took: 13 * second})}, "processor"},
 		"a stall in a sync":                          {[][]etcdlog.Event{stall, sync}, "disk"},
 		"two of three stalls in a sync":              {[][]etcdlog.Event{slices.Concat(sync, stall, at(3*second, 1, sync[0]), laterStall(3*second), laterStall(6*second))}, "processor"},
 		"a stall after a sync during which etcd ran": {[][]etcdlog.Event{slices.Concat(at(-second, 1, etcdlog.Event{}), sync, stall, laterStall(3*second))}, "disk"},

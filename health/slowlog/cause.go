@@ -223,5 +223,6 @@ func writeLoad(count, bytes int64) int64 { return count*bytesPerWrite + bytes }
 // does not log, delay a heartbeat as much as a pause does.
 func (s *slot) hasOnlyLateHeartbeats() bool { return !s.has((*account).lacksCPU) && !s.hasManyLogins() }
 
-// hasStall reports whether a leader has stood still for longer than a sync can take without being reported.
-func (s *slot) hasStall() bool { return s.signs[stalls].count > 0 || s.hasPausedSync() }
+// hasStall reports whether a leader has stood still for longer than a sync can take without being reported. It
+// reports that only at the end, which can be in a later slot.
+func (s *slot) hasStall() bool { return s.signs[stalls].isNear }
