@@ -19,6 +19,8 @@ type Line struct {
 	// Program is the name of the program that has printed Plain, if the journal says so. It is "" for a program that only
 	// passes on what etcd prints.
 	Program string
+	// Stamp is the time in the journal's prefix of Plain, or zero. It has neither a zone nor a year, so only differences count.
+	Stamp time.Time
 	// IsText means that Message is in the text format of etcd 3.4. Its Time then has an unknown zone, and maybe no year.
 	IsText bool
 }

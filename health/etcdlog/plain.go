@@ -69,8 +69,8 @@ func withoutKnownPrefix(text string, at time.Time) Line {
 	if stamp := len("2006-01-02T15:04:05Z"); len(first) >= stamp && isDigit(first[0]) && !parseTime(first).IsZero() {
 		at, text = parseTime(first), strings.TrimSpace(rest)
 	}
-	l := Line{Time: at, Plain: text}
-	if !syslogTime(text).IsZero() {
+	l := Line{Time: at, Plain: text, Stamp: syslogTime(text)}
+	if !l.Stamp.IsZero() {
 		_, afterHost := cutWord(text[len(time.Stamp):])
 		if tag, after := cutWord(afterHost); strings.HasSuffix(tag, ":") && !strings.Contains(tag, "[") {
 			l.Program, l.Plain = strings.TrimSuffix(tag, ":"), strings.TrimSpace(after)

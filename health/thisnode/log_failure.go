@@ -135,7 +135,9 @@ func (s *LogTracker) takeLastError() bool {
 func (s *LogTracker) addFailure(e episode) {
 	s.lastError = episode{}
 	follows := func(first episode) bool {
-		return first.File == e.File && (!e.hasOwnTime || e.last.Sub(first.last) <= etcdlog.SameCrash)
+		isLater := !first.stamp.IsZero() && e.stamp.Sub(first.stamp) > etcdlog.SameCrash
+		beginsRun := strings.HasPrefix(e.text, etcdlog.UnknownFlag)
+		return first.File == e.File && !isLater && !beginsRun && (!e.hasOwnTime || e.last.Sub(first.last) <= etcdlog.SameCrash)
 	}
 	if s.signal.count > 0 && e.hasOwnTime && follows(s.signal) { // a stop can end with an error
 		return

@@ -56,6 +56,7 @@ type episode struct {
 	text   string // of that line, or its error
 	count  int
 	last   time.Time // of the last line, or else of the nearest one before it that has a time
+	stamp  time.Time // see etcdlog.Line
 	isOver bool
 
 	hasOwnTime bool // the first line has a time
@@ -73,7 +74,7 @@ func (s *LogTracker) extend(e *episode, l *etcdlog.Line, text string) {
 }
 
 func (s *LogTracker) episodeAt(l *etcdlog.Line, text string) episode {
-	e := episode{Quote: Quote{s.File, l.Number, l.Time}, text: strings.Clone(text), count: 1, last: cmp.Or(l.Time, s.end), hasOwnTime: !l.Time.IsZero()}
+	e := episode{Quote: Quote{s.File, l.Number, l.Time}, text: strings.Clone(text), count: 1, last: cmp.Or(l.Time, s.end), stamp: l.Stamp, hasOwnTime: !l.Time.IsZero()}
 	if l.IsText { // the zone is unknown
 		e.Time = time.Time{}
 	}
@@ -92,6 +93,9 @@ func (s *LogTracker) Add(l *etcdlog.Line) {
 		return
 	}
 	s.followsOtherProgram, s.followsMessage = false, true
+	if !l.Time.IsZero() && l.Time.Sub(s.failure.last) > etcdlog.SameCrash { // an excerpt can lack the first lines of a run
+		s.isCrashing = false
+	}
 	if text := l.Fatal(); text != "" {
 		s.addFailure(s.episodeAt(l, text))
 		return
