@@ -188,6 +188,9 @@ func (e *evidence) findOwnMember(opts cluster.Options) {
 			k.Presented = append(k.Presented, thisnode.Certificate{Subject: c.Subject, Issuer: c.Issuer, NotAfter: c.NotAfter})
 		}
 		isOwn := e.Node.IsLocal(m.Endpoint) || cluster.SharesURL(m.PeerURLs, e.Node.PeerURLs)
+		if m.Listed && !isOwn {
+			k.Others = append(k.Others, m)
+		}
 		if e.Node.LocalURL == "" || !isOwn || !m.Asked() || k.State == thisnode.Answers {
 			continue
 		}

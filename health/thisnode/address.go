@@ -24,6 +24,8 @@ type move struct {
 	files []string // the settings that still have the old address
 	// isInSettings means that etcd's settings have the new address, but its peer certificate does not.
 	isInSettings bool
+	// owner is the other member that has the address from. Then the node has not moved, and its settings are wrong.
+	owner string
 }
 
 // isForeign reports whether a host is an IP address at which no program of this machine can listen.
@@ -67,6 +69,11 @@ func (f Facts) findMove(ctx context.Context, root fs.FS) (m move) {
 	if slices.ContainsFunc(f.Member.Peers, func(p cluster.Peer) bool { return p.Answers }) {
 		return m
 	}
+	for url := range strings.SplitSeq(f.Node.EtcdFlags["listen-peer-urls"]+","+f.Node.EtcdFlags["listen-client-urls"], ",") {
+		if host := etcd.HostOf(url); f.ownerOf(host) != "" && isForeign(ctx, host) {
+			return move{from: host, owner: f.ownerOf(host)}
+		}
+	}
 	for url := range strings.SplitSeq(f.Node.EtcdFlags["listen-peer-urls"], ",") {
 		if host := etcd.HostOf(url); isForeign(ctx, host) {
 			m = move{from: host, to: successorOf(ctx, host)}
@@ -85,6 +92,17 @@ func (f Facts) findMove(ctx context.Context, root fs.FS) (m move) {
 		}
 	}
 	return m
+}
+
+// ownerOf returns the other member that the member list has at a host, or "".
+func (f Facts) ownerOf(host string) string {
+	isThere := func(url string) bool { return etcd.HostOf(url) == host }
+	for _, m := range f.Others {
+		if slices.ContainsFunc(m.PeerURLs, isThere) && !slices.ContainsFunc(f.Member.PeerURLs, isThere) {
+			return m.Label()
+		}
+	}
+	return ""
 }
 
 // unfinishedMove finds the old address in the peer certificate. That is reliable only under kubeadm, whose members
@@ -146,6 +164,9 @@ func (f Facts) newAddress() []problem.Problem {
 	switch {
 	case m.from == "":
 		return nil
+	case m.owner != "":
+		return advise(problem.Critical, problem.NewAddress, f.edit("put the address of this node into the URLs at which etcd listens"),
+			"etcd's settings make it listen at %s, which is the address of the member %s", m.from, m.owner)
 	case m.isInSettings:
 		return advise(problem.Critical, problem.NewAddress, f.completeMove(), "etcd's settings have the address %s, but its peer certificate is for %s", m.to, m.from)
 	case m.to == "":

@@ -48,9 +48,10 @@ type Known struct {
 	WasStopped bool // by "node stop", and not by a manifest that was moved
 	Backups    Backups
 	Drift      Drift
-	HasPeers   bool           // the check has found other members
-	HasQuorum  bool           // a linearizable read has succeeded
-	Member     cluster.Member // of this node, as the check has seen it
+	HasPeers   bool             // the check has found other members
+	HasQuorum  bool             // a linearizable read has succeeded
+	Member     cluster.Member   // of this node, as the check has seen it
+	Others     []cluster.Member // the rest of the member list
 
 	CAFile               string // the CA that this run trusts for the certificates of the servers
 	ShowsNodeCertificate bool   // the caller logs in only with the certificate that was found on the node
