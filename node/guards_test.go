@@ -126,6 +126,13 @@ func TestTheGuardOfAStart(t *testing.T) {
 	}
 }
 
+func TestAStartSaysNothingOfAPeerThatHasLeft(t *testing.T) {
+	t.Parallel()
+	m, p, own := firstNode(false), &Plan{Job: &Job{Procedure: Restart}}, dataOf(oldCluster, 1)
+	own.Members = []Peer{cp(1), cp(2)}
+	verdict{}.check(t, p, m.guardStart(p, own, scanOf(t, knowing(m, cp(2)), answer{Peer: cp(3), Err: syscall.ECONNREFUSED})))
+}
+
 func TestTheGuardOfANewCluster(t *testing.T) {
 	t.Parallel()
 	member := []Peer{cp(2)}

@@ -50,6 +50,9 @@ func (m *Machine) awaitKubernetes(ctx context.Context, p *Plan) error {
 	var firstDenial time.Time
 	err := m.awaitAPIServer(ctx, func(ctx context.Context) (err error) {
 		verdict, err = apiserver.Check(ctx, m.APIAddress, m.readFile)
+		if apiserver.StatusOf(err) != 0 && m.APIServer.Manager == distro.Kubelet { // the kubelet has done its part
+			return hint.With(err, "the API server runs; its messages are in /var/log/pods")
+		}
 		if err != nil || !verdict.MayBeStarting {
 			return withLogs(m.APIServer, err)
 		}

@@ -61,7 +61,9 @@ func (m *Machine) guardStart(p *Plan, own peerports.Data, scan peerports.Scan) e
 			p.warn("the cluster of %s was not checked: %v", a.Name, a.Err)
 		}
 	}
-	m.noteSilence(p, silent)
+	if len(silent) > len(own.Members) { // fewer are no majority of the cluster that a restore has left, and may be long retired
+		m.noteSilence(p, silent)
+	}
 	if own.Cluster == 0 {
 		p.warn("the cluster of this node was not checked, because its WAL cannot be read")
 		return nil

@@ -344,7 +344,7 @@ func TestAnAPIServerThatIsNotReady(t *testing.T) {
 			t.Fatalf("exit %d after %v, or no next step", code, signal)
 		}
 	}
-	m.want(1, restore+" --deadline 1s", "the API server is not ready", "systemctl status kubelet", "!set the old data aside")
+	m.want(1, restore+" --deadline 1s", "the API server is not ready", "the API server runs", "!systemctl status kubelet", "!set the old data aside")
 	m.want(1, "put big "+strings.Repeat("x", 100000), "space")
 	m.want(0, restore, "while the alarm NOSPACE blocks writes")
 }
