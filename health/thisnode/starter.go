@@ -164,6 +164,8 @@ func lastPodError(kubelet etcdlog.Run) podError {
 func shownPodError(text string) string {
 	text = strings.TrimPrefix(text, `failed to "StartContainer" for "etcd" with `)
 	text, _, _ = strings.Cut(text, " pod=etcd-")
+	// The programs around runc would fill the line, and push its cause out.
+	text = regexp.MustCompile(`failed to (?:create|start) (?:containerd|shim) task[^:]*: |OCI runtime \w+ failed: |unable to start container process: |error during container init: `).ReplaceAllString(text, "")
 	text = regexp.MustCompile(`value: "(?:[^"\\]|\\.)*"`).ReplaceAllString(text, "value") // shown would also drop the reason behind it
 	return strings.NewReplacer(`\`, "", `"`, "").Replace(shown(text))
 }

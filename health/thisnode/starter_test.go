@@ -114,6 +114,17 @@ func TestWhatTheKubeletSaysAboutAStoppedEtcd(t *testing.T) {
 	}
 }
 
+func TestAnErrorOfRuncKeepsItsCause(t *testing.T) {
+	t.Parallel()
+	const cause = `error mounting /etc/kubernetes/pki/etcd to rootfs`
+	text := `failed to "StartContainer" for "etcd" with RunContainerError: "failed to create containerd task: failed to create shim task: ` +
+		`OCI runtime create failed: runc create failed: unable to start container process: error during container init: ` + cause +
+		`: create mountpoint: mkdirat /run/containerd/io.containerd.runtime.v2.task/k8s.io/` + containerID + `/rootfs/etc/kubernetes/pki/etcd: read-only file system: unknown"`
+	if got := shownPodError(text); !strings.Contains(got, "runc create failed: "+cause) || !strings.Contains(got, "read-only file system") {
+		t.Errorf("got %s", got)
+	}
+}
+
 func FuzzPodErrors(f *testing.F) {
 	for _, text := range []string{pullError, backOff, badManifest} {
 		f.Add(text)

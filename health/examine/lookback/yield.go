@@ -9,11 +9,13 @@ import (
 )
 
 // ForScreen returns the problems of a report. In an outage, whose steps have to fit on a screen, it omits all notes of
-// this package.
+// this package, and those on slowness, which an outage causes by itself.
 func ForScreen(r verdict.Report) []problem.Problem {
 	isDown := func(m cluster.Member) bool { return m.Asked() && !m.Life().Alive }
 	if r.Verdict == verdict.Unhealthy || r.Verdict == verdict.Unknown || slices.ContainsFunc(r.Members, isDown) {
-		return slices.DeleteFunc(slices.Clone(r.Problems), IsNote)
+		return slices.DeleteFunc(slices.Clone(r.Problems), func(p problem.Problem) bool {
+			return IsNote(p) || (p.Severity == problem.Info && p.Group == problem.GroupMetrics)
+		})
 	}
 	return r.Problems
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/health/problem"
+	"github.com/etcdkit/etcdkit/health/verdict"
 )
 
 func TestANoteOnThePastYieldsUnlessItCanExplainAProblem(t *testing.T) {
@@ -29,5 +30,18 @@ func TestANoteOnThePastYieldsUnlessItCanExplainAProblem(t *testing.T) {
 		if omitted != tc.omitted || len(kept) != 2-omitted || kept[0].Code != tc.first.Code {
 			t.Errorf("%s: kept %v and omitted %d, want to omit %d", name, kept, omitted, tc.omitted)
 		}
+	}
+}
+
+func TestAnOutageHidesNotesOnSlowness(t *testing.T) {
+	t.Parallel()
+	r := verdict.Report{Verdict: verdict.Healthy}
+	r.Problems = append(find(problem.Warning, "m1", problem.SlowSyncs, "", ""), find(problem.Info, "m1", problem.SlowApplies, "", "")...)
+	if got := ForScreen(r); len(got) != 2 {
+		t.Errorf("without an outage: %v", got)
+	}
+	r.Verdict = verdict.Unhealthy
+	if got := ForScreen(r); len(got) != 1 || got[0].Code != problem.SlowSyncs {
+		t.Errorf("in an outage: %v", got)
 	}
 }
