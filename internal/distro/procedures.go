@@ -132,9 +132,10 @@ func (n Node) CompactsItself() bool {
 	return strings.ContainsAny(n.EtcdFlags["auto-compaction-retention"], "123456789")
 }
 
-// ToCompact returns how to make etcd compact its history by itself.
+// ToCompact returns how to make etcd compact its history by itself. etcd 3.5 does not start with a configuration file
+// that has a retention and no mode.
 func (n Node) ToCompact() string {
-	return "restart the members one at a time with --auto-compaction-retention, such as 1h; otherwise the quota fills again" + n.WhereToSet()
+	return "restart the members one at a time with --auto-compaction-mode periodic and --auto-compaction-retention, such as 1h; otherwise the quota fills again" + n.WhereToSet()
 }
 
 // ToDeleteLiveKeys returns how to make room if live keys fill the quota.
@@ -160,7 +161,7 @@ func (n Node) WhereToSet() string {
 	if !n.EtcdFlags.areFromFile() || n.Advice.OwnsMembers {
 		return ""
 	}
-	return "\nput that setting into etcd's --config-file, without the leading dashes: etcd ignores flags and variables when it has such a file"
+	return "\nput each setting into etcd's --config-file, without the leading dashes: etcd ignores flags and variables when it has such a file"
 }
 
 // ToRestore returns how to restore the cluster of this node from a source, which is followed by the flags that open it.

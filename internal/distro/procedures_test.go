@@ -20,3 +20,16 @@ func TestAdviceNamesTheFileThatMakesEtcdIgnoreFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestAConfigurationFileIsReadLikeFlags(t *testing.T) {
+	t.Parallel()
+	node, err := distro.Discover(fstest.MapFS{"etc/etcd/etcd.conf.yml": {Data: []byte(
+		"name: a\nlisten-client-urls: http://127.0.0.1:2379\nquota-backend-bytes: 8589934592\nlog-outputs:\n  - stderr\n  - /log/etcd.log\n",
+	)}}, "")
+	if quota := node.EtcdFlags["quota-backend-bytes"]; err != nil || node.LogFile() != "/log/etcd.log" || quota != "8589934592" {
+		t.Errorf("log file %q, quota %q: %v", node.LogFile(), quota, err)
+	}
+	if got := node.ToCompact(); !strings.Contains(got, "--auto-compaction-mode periodic") {
+		t.Errorf("etcd 3.5 would not start after this advice: %s", got)
+	}
+}

@@ -175,9 +175,8 @@ func (h *host) readYAML(name string) (Settings, error) {
 	add := func(prefix string, section any) {
 		values, _ := section.(map[string]any)
 		for key, value := range values {
-			switch value.(type) {
-			case string, bool, float64:
-				s[prefix+key] = fmt.Sprint(value)
+			if text, ok := asFlag(value); ok {
+				s[prefix+key] = text
 			}
 		}
 	}
@@ -186,6 +185,25 @@ func (h *host) readYAML(name string) (Settings, error) {
 	add("peer-", file[peerSecurity])
 	add("discovery-", file["discovery-config"])
 	return s, nil
+}
+
+// asFlag returns a value of a YAML file as a flag would have it. It returns false for a section.
+func asFlag(value any) (string, bool) {
+	switch value := value.(type) {
+	case string, bool:
+		return fmt.Sprint(value), true
+	case float64:
+		return strconv.FormatFloat(value, 'f', -1, 64), true
+	case []any:
+		var items []string
+		for _, item := range value {
+			if text, ok := asFlag(item); ok {
+				items = append(items, text)
+			}
+		}
+		return strings.Join(items, ","), items != nil
+	}
+	return "", false
 }
 
 // parsePod returns the flags of the container that is called program or runs it, with the paths of the node.
