@@ -191,7 +191,7 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if opts.wait > 0 && opts.Hash {
 		return cli.Usagef("--hash cannot be used with --wait: each hash blocks writes on its member")
 	}
-	opts.Timeout = a.Global.CommandTimeout
+	opts.Timeout, a.Global.ToleratesFiles = a.Global.CommandTimeout, true
 	access, endpoints, err := a.Access(ctx, opts.metricsURLs)
 	if err != nil {
 		return err

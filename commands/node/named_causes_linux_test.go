@@ -53,7 +53,8 @@ func TestLongDamagedNodesWithoutQuorumAreSentToTheIntactOne(t *testing.T) {
 	}
 	all := twoDamagedNodes(t)
 	all[0].awaitReport("", func(report string) bool { return strings.Contains(report, "on cp3, make a new cluster from its data") })
-	all[0].want(3, lenientHealth, "its data directory is damaged", "etcdkit node restore /var/lib/etcd", "!node rejoin", "!snapshot rescue")
+	all[0].want(3, lenientHealth, "its data directory is damaged", "next: stop etcd and copy the directory", "snapshot rescue /var/lib/etcd",
+		"etcdkit node restore /var/lib/etcd", "!node rejoin")
 }
 
 func TestDamagedNodesWithoutQuorumJoinTheIntactOne(t *testing.T) {

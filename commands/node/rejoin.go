@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/shared/cli"
 	"github.com/etcdkit/etcdkit/commands/shared/flagvalue"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/node"
 )
@@ -89,10 +90,15 @@ func addConnection(a *app.App, m *node.Machine) error {
 	if err != nil {
 		return err
 	}
-	if hasOwnCredentials(a) || a.Global.Typed("user") {
-		m.Client.Auth = given.Auth
+	if !hasOwnCredentials(a) && !a.Global.Typed("user") {
+		given.Auth = etcd.Auth{}
 	}
-	if !slices.ContainsFunc([]string{"endpoints", "discovery-srv", "context"}, a.Global.Typed) {
+	isDirected := slices.ContainsFunc([]string{"endpoints", "discovery-srv", "context"}, a.Global.Typed)
+	if given.Auth == (etcd.Auth{}) && !isDirected {
+		given.Auth = a.Global.LoginOfBackups(a.Env, m.Node)
+	}
+	m.Client = a.Global.WithLogin(m.Client, given.Auth)
+	if !isDirected {
 		return nil
 	}
 	m.Client.Endpoints = given.Endpoints

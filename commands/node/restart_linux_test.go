@@ -142,6 +142,9 @@ func TestLongARestartOfAServiceWithAPassword(t *testing.T) {
 	cp1.restarts("-etcd +etcd", restart+" --user root:secret", "!denies", "!secret")
 	cp1.want(0, theLock+" --user root:secret", "!restart")
 	cp1.restarts("-etcd +etcd", restart, "etcd denies the maintenance lock")
+	cp1.write("/etc/pw", "secret")
+	cp1.write("/etc/job.yaml", "contexts: {job: {endpoints: 'https://"+cp1.address+":2379', user: root, password-file: /etc/pw}}\nrepositories: {main: {url: /backups/, context: job}}")
+	cp1.restarts("-etcd +etcd", restart+" --config /etc/job.yaml", "!denies", "!secret")
 	cp2.want(0, stop)
 	cp1.refuses(restart, "would lose its quorum")
 }

@@ -107,3 +107,14 @@ func TestTheOnlyMemberIsRepairedByThePrintedSteps(t *testing.T) {
 	m.want(0, "snapshot restore /var/lib/tutorial.db --data-dir /var/lib/other --name other", "--listen-client-urls", "!node restore")
 	m.want(0, "node restore --yes /var/lib/tutorial.db")
 }
+
+func TestTheSaveBeforeARestartNamesThisMember(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	all := newCluster(t, 3, false)
+	m, own := all[0], "https://"+all[0].address+":2379"
+	m.deleteWAL()
+	flags := " --endpoints https://" + all[1].address + ":2379," + own + " --cacert " + pki + "ca.crt --cert " + pki + "server.crt --key " + pki + "server.key"
+	m.awaitWarning(flags, "--endpoints="+own+" snapshot save "+distro.SavedBeforeRestart)
+}

@@ -33,9 +33,9 @@ func (f fault) isTooFew() bool {
 	return !f.HasQuorum && f.neededForQuorum() > 0 && len(voters.in(peerports.Runs)) > 0 && len(voters.in(peerports.Unclear)) == 0
 }
 
-// isDamagedWithoutQuorum reports that this node can join nothing, and needs no rescue while another voter runs with its data.
+// isDamagedWithoutQuorum reports that this node can join nothing, while another voter runs with its data.
 func (f fault) isDamagedWithoutQuorum() bool {
-	return f.Own.IsDamaged && f.isTooFew() && !f.isConfused() && withData(f.running()) != nil
+	return f.Own.Rescue != nil && f.isTooFew() && !f.isConfused() && withData(f.running()) != nil
 }
 
 // mayBeCutOff reports whether enough other voters for a quorum may work, of which some accept a connection and stay

@@ -38,8 +38,8 @@ type ThisNode struct {
 	Holding peerports.Holding
 	IsEmpty bool
 	IsHeld  bool // etcd is kept from starting, as by "node stop"
-	// IsDamaged means that etcd cannot start with its files. Its diagnosis advises a rejoin or a rescue.
-	IsDamaged bool
+	// Rescue keeps and recovers files with which etcd cannot start. It is nil unless they are damaged.
+	Rescue hint.Steps
 
 	// NeedsData means that no repair on this node lets it serve with the data that it has.
 	NeedsData bool

@@ -74,6 +74,9 @@ func Advise(p Overview) (all []Advice) {
 			continue
 		}
 		advice := Advice{Row: rows[at].name, Fault: f.kind(), Alternatives: rows[at].alternatives(f)}
+		if f.isDamagedWithoutQuorum() { // its files may have writes that the voters which run lack
+			advice.Alternatives = advice.Alternatives.After(f.Own.Rescue...)
+		}
 		advice.CoversThisNode = f.needsData() || f.isDamagedWithoutQuorum() || (f.Own.Restart != nil && (!f.HasQuorum || advice.Fault == problem.Split))
 		for _, m := range f.absent.elsewhere() {
 			advice.Members = append(advice.Members, m.id)

@@ -18,7 +18,9 @@ type Options struct {
 	Require []problem.Group // required evidence, in addition to what is always required
 	Strict  bool            // treat degraded as unhealthy
 	Limits  Limits
-	NoSpace bool // an armed NOSPACE alarm and a used-up quota are expected
+	// FindsSplit makes several clusters at the endpoints a problem, and no error, if one lists an endpoint of the others.
+	FindsSplit bool
+	NoSpace    bool // an armed NOSPACE alarm and a used-up quota are expected
 
 	// SlowSyncs is the severity of a sample that has fewer WAL fsyncs than Limits.SampleCount, of which at least three took
 	// more than twice Limits.Fsync. With "", such a sample is not judged.

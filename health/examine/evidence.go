@@ -120,6 +120,7 @@ func (x *Examiner) gather(ctx context.Context, access ask.Access, endpoints []st
 
 // askMembers checks the cluster at the endpoints. If nothing answers there, it tries the peers that the files of this node name.
 func (e *evidence) askMembers(ctx context.Context, access ask.Access, endpoints []string, opts cluster.Options) error {
+	opts.FindsSplit = true
 	facts, err := ask.Gather(ctx, access, endpoints, opts)
 	if err == nil && !opts.Only && !HasAnswer(facts) && len(facts.Listed()) == 0 && e.UsesEtcdOfNode {
 		if others := e.servingPeers(ctx, access, opts); len(others) > 0 {

@@ -65,6 +65,7 @@ type Data struct {
 	IsEmpty        bool   // the member has stored nothing
 	Version        string // the oldest etcd that can open it, such as 3.6
 	Damage, Repair string // a fault, and its next step
+	Rescue         string // the part of Repair that needs no quorum
 	// MayLackOnlyRoom means that a full disk explains the damage, so etcd may still start.
 	MayLackOnlyRoom bool
 }

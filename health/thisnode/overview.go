@@ -16,7 +16,9 @@ func (f Facts) ForOverview(own advice.ThisNode, r Result) advice.ThisNode {
 		return own
 	}
 	own.NeedsData, own.BeforeJoin = r.NeedsData, r.BeforeJoin
-	own.IsDamaged = f.Data.Damage != "" && !f.Data.MayLackOnlyRoom
+	if !f.Data.MayLackOnlyRoom {
+		own.Rescue = hint.Text(f.Data.Rescue).Usual.Steps
+	}
 	if !r.NeedsData && f.isStopped && f.Holding.IsOwn() && r.Advice.IsPlain() {
 		own.Restart = r.Advice.Usual.Steps
 	}

@@ -19,6 +19,9 @@ var ErrNothingFound = errors.New("no etcd found on this node")
 // ErrOtherStore means that a distribution is installed, but does not use etcd.
 var ErrOtherStore = errors.New("the cluster keeps its data in another store than etcd")
 
+// ErrMissingFile means that the node has an etcd, but lacks a certificate or a key with which to reach it.
+var ErrMissingFile = errors.New("is missing")
+
 // description is all that is known about a distribution. The flags of the node's etcd and API
 // server override its defaults.
 type description struct {
@@ -142,6 +145,11 @@ func Discover(root fs.FS, name string) (Node, error) {
 			continue
 		}
 		node, err := h.find(d.describe(h), d.name == running)
+		if errors.Is(err, fs.ErrNotExist) && (name == Kubeadm || name == Minikube) { // only their certificates tell them apart
+			if _, ofPod := h.find(unknown(h), true); errors.Is(ofPod, ErrMissingFile) {
+				err = ofPod
+			}
+		}
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -140,7 +140,7 @@ func (h *host) listedTLS(member, api Settings) (etcd.TLS, error) {
 	}
 	file, err := h.checkReadable(found)
 	if errors.Is(err, fs.ErrNotExist) { // it must not count as "nothing found"
-		err = hint.With(fmt.Errorf("%s, which the flags of etcd name, is missing", file),
+		err = hint.With(fmt.Errorf("%s, which the flags of etcd name, %w", file, ErrMissingFile),
 			"do not restart etcd without it; put it back from a backup of this node, or copy the CA from another node and issue the certificates again")
 	}
 	return found, err

@@ -51,6 +51,8 @@ type Config struct {
 
 	TLS  TLS
 	Auth Auth
+	// Logins lets simultaneous clients of this user share a login. It may be nil.
+	Logins *Logins
 
 	// FailFast ends a request within a second if all endpoints are unreachable,
 	// instead of retrying until its deadline.
@@ -131,7 +133,7 @@ func (c Config) Client() (clientv3.Config, error) {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(f.unary), grpc.WithChainStreamInterceptor(f.stream))
 	}
 	if c.Auth.Password != "" && len(c.Endpoints) == 1 { // with several endpoints, a hanging member would block the logins at the others
-		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(newSharedLogin().unary))
+		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(c.Logins.at(c.Endpoints[0]).whenConnected))
 	}
 	return *cfg, nil
 }
@@ -175,7 +177,7 @@ func Dial(ctx context.Context, c Config) (*clientv3.Client, error) {
 	}
 	client, err := clientv3.New(cfg)
 	if err != nil {
-		return nil, &connectError{withDialHint(Diagnose(ctx, c, err))}
+		return nil, &connectError{c.explainLogin(ctx, err)}
 	}
 	return client, nil
 }

@@ -63,8 +63,12 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 // silentNext is the next step after a reachable endpoint did not answer a request.
 const silentNext = "the server accepts connections but does not respond: raise %s, or check whether the cluster has a leader:\n  etcdkit health"
 
-// withDialHint corrects the next step for a silent server if the request was a login, which has the time limit of a connection.
-func withDialHint(err error) error {
+// explainLogin is Diagnose for a login, which has the time limit of a connection. If that is long, etcd gives up first.
+func (c Config) explainLogin(ctx context.Context, err error) error {
+	if Is(err, rpctypes.ErrTimeout) {
+		return hint.With(&silentError{strings.Join(Shown(c.Endpoints), ", "), err}, "a login needs quorum; check whether the cluster has a leader:\n  etcdkit health")
+	}
+	err = Diagnose(ctx, c, err)
 	if !IsSilent(err) {
 		return err
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/test/support/certs"
 	"github.com/etcdkit/etcdkit/test/support/etcdtest"
+	"github.com/etcdkit/etcdkit/test/support/faultproxy"
 )
 
 func config(endpoints ...string) etcd.Config {
@@ -217,5 +218,15 @@ func TestASlowLoginNamesTheFlagThatLimitsIt(t *testing.T) {
 	_, err := etcd.Dial(t.Context(), c)
 	if next := hint.Of(err); !strings.Contains(next, "raise --dial-timeout") {
 		t.Errorf("got %v, with the next step %q", err, next)
+	}
+}
+
+func TestALoginThatEtcdGivesUpIsSilence(t *testing.T) {
+	t.Parallel()
+	timeOut := faultproxy.GRPCHooks{Before: func(context.Context, faultproxy.Call) error { return rpctypes.ErrGRPCTimeout }}
+	c := config(faultproxy.StartGRPC(t, etcdtest.Start(t, embedded.Options{}).Endpoints()[0], timeOut))
+	c.DialTimeout, c.Auth = time.Minute, etcd.Auth{User: "root", Password: "secret"}
+	if _, err := etcd.Dial(t.Context(), c); !etcd.IsSilent(err) || !strings.Contains(hint.Of(err), "needs quorum") {
+		t.Errorf("got %v, with the next step %q", err, hint.Of(err))
 	}
 }

@@ -3,11 +3,13 @@ package etcd
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 )
 
@@ -20,12 +22,44 @@ type sharedLogin struct {
 
 func newSharedLogin() *sharedLogin { return &sharedLogin{running: make(chan struct{}, 1)} }
 
-func (l *sharedLogin) unary(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	response, isLogin := reply.(*etcdserverpb.AuthenticateResponse)
-	if !isLogin {
+// Logins has the running login of one user at each endpoint. A caller that opens a second client because the first one is
+// late would otherwise log in twice and cancel one login, which etcd counts as a failed proposal.
+type Logins struct{ byEndpoint sync.Map }
+
+func (l *Logins) at(endpoint string) *sharedLogin {
+	if l == nil {
+		return newSharedLogin()
+	}
+	shared, _ := l.byEndpoint.LoadOrStore(endpoint, newSharedLogin())
+	return shared.(*sharedLogin)
+}
+
+// whenConnected shares a login only after its connection is ready. Behind a load balancer, a connection to a member that
+// hangs must not hold up the others.
+func (l *sharedLogin) whenConnected(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	if _, isLogin := reply.(*etcdserverpb.AuthenticateResponse); !isLogin || !connects(ctx, conn) {
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
-	before := l.token.Load()
+	return l.unary(ctx, method, req, reply, conn, invoke, opts...)
+}
+
+// connects waits for one attempt to connect, and reports whether it has succeeded.
+func connects(ctx context.Context, conn *grpc.ClientConn) bool {
+	for {
+		state := conn.GetState()
+		if state != connectivity.Idle && state != connectivity.Connecting {
+			return state == connectivity.Ready
+		}
+		conn.Connect()
+		if !conn.WaitForStateChange(ctx, state) {
+			return false
+		}
+	}
+}
+
+// unary sends a login, unless one that runs meanwhile succeeds.
+func (l *sharedLogin) unary(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	response, before := reply.(*etcdserverpb.AuthenticateResponse), l.token.Load()
 	select {
 	case l.running <- struct{}{}:
 		defer func() { <-l.running }()

@@ -308,7 +308,7 @@ func (a *App) Connection() (etcd.Config, error) {
 	if err := c.CheckEndpoints(); err != nil {
 		return c, cli.Usage(err)
 	}
-	if err := c.CheckFiles(); err != nil {
+	if err := c.CheckFiles(); err != nil && !a.Global.Tolerates(err) {
 		return c, cli.Usage(err)
 	}
 	if c.TLS.InsecureSkipVerify {

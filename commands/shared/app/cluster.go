@@ -37,9 +37,10 @@ func (a *App) Access(ctx context.Context, metricsURLs []string) (ask.Access, []s
 		return ask.Access{}, nil, err
 	}
 	cfg, err := conn.Client()
-	if err != nil {
+	if err != nil && !a.Global.Tolerates(conn.CheckFiles()) { // otherwise each Dial fails
 		return ask.Access{}, nil, etcd.Diagnose(ctx, conn, err)
 	}
+	conn.Logins = &etcd.Logins{}
 	found := a.OwnNode(ctx)
 	past := sync.OnceValue(func() distro.Past { return ondisk.Files{Root: a.Machine, Node: found}.Past(ctx) }) // few checks need it
 	return ask.Access{

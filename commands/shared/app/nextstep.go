@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/cluster"
 	"github.com/etcdkit/etcdkit/health/problem"
 	"github.com/etcdkit/etcdkit/health/verdict"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -50,6 +51,9 @@ func (a *App) AdviseNext(r *verdict.Report, endpoints []string) (nextStep func(s
 		}
 		if source := a.Global.PasswordSource(); source != "" && p.Code == problem.LoginRefused && p.Member != "" {
 			p.Advice = hint.Text("if the password has changed: " + source + "\n" + p.Advice.String())
+		}
+		if p.Code == problem.LoginRefused && p.Member == "" && a.Global.UnusedLoginHint() != "" {
+			p.Advice = hint.Text(a.Global.UnusedLoginHint() + "\notherwise, " + p.Advice.String())
 		}
 		r.Problems[i] = a.problemVia(p, route{members, serving})
 	}
@@ -117,9 +121,21 @@ func (a *App) commandVia(command string, via route) string {
 	if strings.HasPrefix(call, "etcdkit health") && a.knownRelation().UsesEtcdOfNode() { // it finds the other members by itself
 		via.serving = nil
 	}
+	if call == distro.SaveBeforeRestart().Command {
+		via.serving = a.ownEndpoint()
+	}
 	flags := a.flagsVia(via)
 	flags.Store = append(a.Global.BucketArgs(), a.StoredAccess...)
 	return flags.Complete(a.restoreOnNode(command))
+}
+
+// ownEndpoint returns the endpoint of this node's member, or nil if the endpoints of this run lead to no other one.
+func (a *App) ownEndpoint() []string {
+	own := a.knownRelation().Own
+	if own.LocalURL == "" || a.conn == nil || !slices.ContainsFunc(a.conn.Endpoints, func(e string) bool { return !own.IsLocal(e) }) {
+		return nil
+	}
+	return slices.Concat(own.Aliases, []string{own.LocalURL})[:1]
 }
 
 // restoreOnNode returns node restore for a suggested restore that names only its source, if that command can restore the

@@ -62,6 +62,9 @@ func (a *App) Report(cmd string, err error) int {
 	if stored := a.Global.StoredPassword(); stored != "" && etcd.Is(err, rpctypes.ErrAuthFailed) {
 		next = a.NextStep("if the password has changed: "+stored) + "\n" + next
 	}
+	if strings.Contains(err.Error(), rpctypes.ErrUserEmpty.Error()) { // gRPC delivers only etcd's text
+		next = strings.TrimSpace(a.Global.UnusedLoginHint() + "\n" + next)
+	}
 	if leftOut := a.Global.LeftOutHint(); a.ran && mayLackContext(code) && !strings.Contains(next, leftOut) {
 		next = strings.TrimPrefix(next+"\n"+leftOut, "\n")
 	}

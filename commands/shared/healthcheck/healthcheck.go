@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/verdict"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/node"
 	"github.com/etcdkit/etcdkit/node/encryption"
@@ -43,7 +44,8 @@ func New(ctx context.Context, a *app.App, store *sources.RepoFlags) (*Examiner, 
 		return nil, err
 	}
 	cfg, err := conn.Client()
-	if err != nil {
+	lacksFiles := err != nil && a.Global.Tolerates(conn.CheckFiles())
+	if err != nil && !lacksFiles {
 		return nil, err
 	}
 	relation := a.Relation(ctx)
@@ -55,6 +57,9 @@ func New(ctx context.Context, a *app.App, store *sources.RepoFlags) (*Examiner, 
 		CAFile:               conn.TLS.CACert,
 		UsesEtcdOfNode:       relation.UsesEtcdOfNode(),
 		HTTP:                 app.HTTPClient(conn, cfg.TLS),
+	}
+	if lacksFiles && errors.Is(relation.Unread, distro.ErrMissingFile) {
+		x.UnreachedNext = relation.Unread.Error() + "; " + hint.Of(relation.Unread)
 	}
 	if a.DefaultEndpoint() != "" { // discovery may have failed
 		x.UnreachedNext = a.Global.ReachNext()

@@ -3,6 +3,7 @@ package settings
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -44,9 +45,21 @@ func (f *Flags) Connection(env *cli.Env) (etcd.Config, error) {
 			c.TLS.ServerName = f.DiscoverySRV
 		}
 	}
-	auth, err := f.auth(env)
-	c.Auth = auth
-	return c, err
+	c.Auth, err = f.auth(env)
+	if err == nil && c.Auth == (etcd.Auth{}) && f.HasDiscoveredEndpoints() {
+		c.Auth = f.LoginOfBackups(env, f.Discovered)
+	}
+	return f.WithLogin(c, c.Auth), err
+}
+
+// Tolerates reports whether the command goes on after this error of a certificate file. Without an etcd on this machine,
+// nothing would be left to check.
+func (f *Flags) Tolerates(err error) bool {
+	if isUnreadable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission); !f.ToleratesFiles || !isUnreadable {
+		return false
+	}
+	node, unread := f.FindNode()
+	return node.Name != "" || unread != nil
 }
 
 // checkTLSFiles returns an error if a file is not a regular file. The TLS library

@@ -37,6 +37,8 @@ type Flags struct {
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
 	FindTarget    TargetFinder // nil if no repository selects the cluster
+	// ToleratesFiles makes a certificate file that cannot be read a failed connection on a node, and no usage error.
+	ToleratesFiles bool
 
 	Root machine.Root // where discovery looks
 	// Discovered has given the connection its endpoints or its certificates, after Connection. For what a command knows
@@ -46,7 +48,8 @@ type Flags struct {
 	// Discovery describes Discovered for a note, if it has selected the endpoint. It is "" inside another command.
 	Discovery string
 
-	discoveryErr error // why the etcd of this node cannot be used
+	discoveryErr error  // why the etcd of this node cannot be used
+	lender       *Flags // the context that has given only its login, see LoginOfBackups
 
 	Several []string       // the contexts, if several were selected, after Fill
 	File    *File          // the configuration file, after Fill

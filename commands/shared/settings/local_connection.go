@@ -44,7 +44,7 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	switch {
 	case errors.Is(err, distro.ErrNothingFound) && !isNamed:
 		return nil
-	case err != nil && !isNamed:
+	case err != nil && !isNamed, f.ToleratesFiles && errors.Is(err, distro.ErrMissingFile):
 		f.discoveryErr = err
 		if f.outer == nil { // otherwise the outer command has printed it
 			fmt.Fprintf(env.Err, "etcdkit: warning: %v; trying %s without certificates\n", err, c.Endpoints[0])

@@ -119,6 +119,15 @@ func (f *Flags) auth(env *cli.Env) (etcd.Auth, error) {
 	return a, nil
 }
 
+// WithLogin returns c for a user. A login is a request, although the client library gives it the time of a connection.
+func (f *Flags) WithLogin(c etcd.Config, user etcd.Auth) etcd.Config {
+	c.Auth = user
+	if user.Password != "" {
+		c.DialTimeout = max(c.DialTimeout, f.CommandTimeout)
+	}
+	return c
+}
+
 // SplitLogin removes the password from a user of the form NAME:PASSWORD, because etcd writes user names to its log.
 // A separate password overrides that one. ok reports whether there is a password, which may be empty.
 func SplitLogin(a etcd.Auth) (_ etcd.Auth, ok bool) {
@@ -143,6 +152,9 @@ func (f *Flags) PasswordSource() string {
 // StoredPassword returns a sentence that says where the context of this run keeps the password of its login, and how to
 // change it. It returns "" if the password has another source.
 func (f *Flags) StoredPassword() string {
+	if f.lender != nil {
+		return f.lender.StoredPassword()
+	}
 	if f.File == nil || cmp.Or(f.origins["password-file"], f.origins["password"]).Source != FromFile {
 		return ""
 	}

@@ -51,6 +51,9 @@ func (f *Flags) ConnectionArgs() []string {
 // ImpliedContext returns the context that gives a part of the cluster or of the login, although neither a flag nor a repository
 // has selected it. Otherwise it returns "".
 func (f *Flags) ImpliedContext() string {
+	if f.lender != nil {
+		return f.lender.context
+	}
 	isUsed := slices.ContainsFunc(clusterSettings(), func(name string) bool { return f.origins[name].Source == FromFile })
 	if !isUsed || f.filled == nil || f.isOfTarget || f.Typed("context") {
 		return ""

@@ -41,6 +41,9 @@ func gatherAt(ctx context.Context, access Access, endpoints []string, opts clust
 	if !opts.Only {
 		given, facts.OtherClusters = withoutOtherClusters(opts.Previous, given)
 	}
+	if opts.FindsSplit {
+		given = keepOneSide(&facts, given, opts)
+	}
 	given, twinsErr := separateTwins(ctx, &facts, given, opts)
 	probes := given
 	defer func() { closeAll(slices.Concat(given, probes)) }()

@@ -12,6 +12,40 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
+// keepOneSide closes and removes the probes of all clusters but one, if they are the sides of a split. It keeps that of
+// this node, as a check without endpoints would, and else the one that lists the others.
+func keepOneSide(f *cluster.Facts, probes []*probe, opts cluster.Options) []*probe {
+	answered := slices.DeleteFunc(slices.Clone(probes), func(p *probe) bool { return p.who.cluster == 0 })
+	lists := func(id uint64, p *probe) bool {
+		return slices.ContainsFunc(answered, func(of *probe) bool {
+			return of.who.cluster == id && of.list != nil && owners(of.list.Members, p.Endpoint) > 0
+		})
+	}
+	listsClusterOf := func(one, other *probe) bool {
+		return slices.ContainsFunc(answered, func(p *probe) bool { return p.who.cluster == other.who.cluster && lists(one.who.cluster, p) })
+	}
+	at := slices.IndexFunc(answered, func(one *probe) bool {
+		return !slices.ContainsFunc(answered, func(other *probe) bool { return other.who.cluster != one.who.cluster && !listsClusterOf(one, other) })
+	})
+	if at < 0 {
+		return probes
+	}
+	if own := slices.IndexFunc(answered, func(p *probe) bool { return f.Local.Node.IsLocal(p.Endpoint) }); own >= 0 {
+		at = own
+	}
+	kept := answered[at].who.cluster
+	return slices.DeleteFunc(probes, func(p *probe) bool {
+		if p.who.cluster == 0 || p.who.cluster == kept {
+			return false
+		}
+		if opts.Only || !lists(kept, p) { // a member is asked again, and has a problem of its own
+			f.OtherClusters = append(f.OtherClusters, (&otherMemberError{p.Endpoint, p.who.member, p.who.cluster}).answer())
+		}
+		closeAll([]*probe{p})
+		return true
+	})
+}
+
 // addFormerPeers adds the peers that this node has known, and that its cluster does not list.
 func addFormerPeers(ctx context.Context, f *cluster.Facts, access Access, list *clientv3.MemberListResponse, opts cluster.Options) {
 	if opts.Only || list == nil || !access.asksPeers() {

@@ -69,6 +69,7 @@ func (f Files) Inspect(ctx context.Context) (data thisnode.Data) {
 	}
 	if len(faults) > 0 && !datadir.IsInUse(f.data().Database()) {
 		data.Damage, data.Repair = faults[0], ToRepair(ctx, f.Node, f.Advice.Stop, source)
+		data.Rescue = toRescue(f.Advice.Stop, source)
 		data.MayLackOnlyRoom = mayLackOnlyRoom(ctx, source)
 	}
 	return data

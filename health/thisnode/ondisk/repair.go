@@ -35,11 +35,16 @@ func ToRepair(ctx context.Context, n distro.Node, stop string, sources ...rescue
 	default:
 		text = PreferReplace(n) + "\n"
 	}
-	text += then + Preserve(first.Path, stop) + "\nthen recover its data:" + RescueCommand(sources...)
+	text += then + toRescue(stop, sources...)
 	if mayLackOnlyRoom(ctx, first) {
 		return freeSpace + "\nif the disk was not full, or a WAL file was deleted: " + text
 	}
 	return text
+}
+
+// toRescue returns the part of ToRepair that needs no quorum.
+func toRescue(stop string, sources ...rescue.Source) string {
+	return Preserve(sources[0].Path, stop) + "\nthen recover its data:" + RescueCommand(sources...)
 }
 
 // CopySuffix ends the name of the copy that Preserve advises.
