@@ -127,7 +127,8 @@ func (s *Saved) judgeZeros(previous *repository.Manifest) {
 	if len(found.Own) > maxListed {
 		found.Own, found.Complete = nil, false
 	}
-	if found.OwnKeys = slices.Compact(found.OwnKeys); len(found.OwnKeys) > maxListed {
+	found.OwnKeys = slices.Compact(found.OwnKeys)
+	if len(found.OwnKeys) > maxListed {
 		found.OwnKeys, found.Below = found.OwnKeys[:maxListed], min(found.Below, found.OwnKeys[maxListed])
 	}
 	found.Destroyed = found.Destroyed[:min(len(found.Destroyed), maxListed)]
@@ -201,7 +202,8 @@ func (s Source) sparingDamage(ctx context.Context, opts SaveOptions, save func(S
 	}
 	damage := first.Manifest.Destroyed()
 	damage.Key, first.damage = first.destroyedKey, damage
-	if s.Endpoints = s.findIntact(ctx, first.Manifest.MemberID, damage); len(s.Endpoints) == 0 {
+	s.Endpoints = s.findIntact(ctx, first.Manifest.MemberID, damage)
+	if len(s.Endpoints) == 0 {
 		return first, nil
 	}
 	opts.RequireQuorum = true

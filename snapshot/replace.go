@@ -47,7 +47,8 @@ func identify(name string) (*oldFile, error) {
 		return nil, refuseToReplace(name, err)
 	}
 	defer file.Close()
-	if f.info, err = file.Stat(); err != nil {
+	f.info, err = file.Stat()
+	if err != nil {
 		return nil, err
 	}
 	m, err := repository.ManifestOf(name)
@@ -105,7 +106,8 @@ func (f *oldFile) describe(ctx context.Context, cluster string) error {
 	} else {
 		zeroed, err = examinePlain(ctx, m, file, f.info.Size())
 	}
-	if f.content = nil; err != nil {
+	f.content = nil
+	if err != nil {
 		return context.Cause(ctx) // any other error means that the file cannot be compared
 	}
 	(&Saved{Manifest: m, zeroed: zeroed}).judgeZeros(nil)

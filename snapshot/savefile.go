@@ -98,7 +98,8 @@ func (s *Saved) place(ctx context.Context, c *candidate, name, temp string, opts
 	}
 	return withFolderLocked(ctx, filepath.Dir(name), func() error {
 		if !old.isUnchanged() {
-			if old, err = choose(); err != nil {
+			old, err = choose()
+			if err != nil {
 				return err
 			}
 		}

@@ -69,7 +69,11 @@ func endSession(ctx context.Context, s *concurrency.Session, ttl int) error {
 	default:
 	}
 	s.Orphan()
-	ctx, cancel := etcd.Bound(context.WithoutCancel(ctx), releaseTimeout)
+	limit := etcd.GivenTimeout(ctx, releaseTimeout)
+	if ctx.Err() != nil { // whoever sends a signal does not want to wait
+		limit = releaseTimeout
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	if _, err := s.Client().Revoke(ctx, s.Lease()); err != nil {
 		return fmt.Errorf("could not revoke lease %s, which expires within %s: %w",

@@ -321,7 +321,8 @@ func TestASerializableReadFindsTheMemberWithItsRevision(t *testing.T) {
 		for _, streamOnly := range []bool{false, true} {
 			requests := 0 // every second one reaches the other member
 			unary := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-				if requests++; requests%2 == 0 {
+				requests++
+				if requests%2 == 0 {
 					return refusal
 				}
 				return invoke(ctx, method, req, reply, cc, opts...)

@@ -220,7 +220,8 @@ func (t *stagedDir) checkEmpty(moveAside bool) error {
 
 // checkFreeSpace returns an error if size bytes and the first file of the write-ahead log do not fit.
 func (t *stagedDir) checkFreeSpace(ctx context.Context, size int64) error {
-	switch size = min(max(size, 0), 1<<62); { // a manifest may claim any size
+	size = min(max(size, 0), 1<<62) // a manifest may claim any size
+	switch {
 	case t.noWAL:
 		return freespace.Check(ctx, t.dir, size)
 	case t.walAt == nil:

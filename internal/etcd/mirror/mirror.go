@@ -102,7 +102,8 @@ func (m *Mirror) identity(ctx context.Context, client *clientv3.Client) (id uint
 	resp, err := client.Get(ctx, m.probeKey(client), clientv3.WithCountOnly())
 	if client == m.To && etcd.Is(err, rpctypes.ErrPermissionDenied) { // the user may only write
 		var empty *clientv3.TxnResponse
-		if empty, err = client.Txn(ctx).Commit(); err == nil {
+		empty, err = client.Txn(ctx).Commit()
+		if err == nil {
 			return empty.Header.ClusterId, empty.Header.Revision, nil
 		}
 	}
