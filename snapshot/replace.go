@@ -28,11 +28,12 @@ func refuseToReplace(name string, why any) error {
 
 // oldFile is a file that a new snapshot may replace.
 type oldFile struct {
-	name      string
-	info      fs.FileInfo          // nil if the file is missing or empty
-	isEncoded bool                 // compressed or encrypted
-	content   *repository.Manifest // describes its snapshot; nil if that is damaged
-	keptAs    string               // the name under which it stays, or ""
+	name       string
+	info       fs.FileInfo          // nil if the file is missing or empty
+	isEncoded  bool                 // compressed or encrypted
+	content    *repository.Manifest // describes its snapshot; nil if that is damaged
+	keptAs     string               // the name under which it stays, or ""
+	isRestored bool                 // it stays because of a restore, and not only until the next deletion
 }
 
 // identify reads the beginning of a file, and its manifest. It returns an error if the file may be something other than a
@@ -179,6 +180,11 @@ func (f *oldFile) unpack(ctx context.Context, to *stream.Copy) error {
 	}
 	defer plain.Close()
 	return to.Fill(ctx, plain)
+}
+
+func (f *oldFile) isOlderThan(name string) bool {
+	other, err := os.Stat(name)
+	return err == nil && other.ModTime().After(f.info.ModTime())
 }
 
 // isUnchanged reports whether no other save has written the file since it was read.

@@ -77,7 +77,7 @@ func (s *Saved) chooseFile(ctx context.Context, c *candidate, name string) (*old
 			s.Doubt = cmp.Or(s.Doubt, fmt.Errorf("%s was not replaced: %w", name, s.Judge(true)))
 			return &oldFile{name: name + corruptSuffix}, nil
 		}
-		if d := f.findDoubt(ctx, c, s); d != nil {
+		if d := f.findDoubt(ctx, c, s, slices.ContainsFunc(names[i+1:], f.isOlderThan)); d != nil {
 			s.Doubt = cmp.Or(s.Doubt, d.explain(name))
 			continue
 		}
@@ -91,8 +91,9 @@ func (s *Saved) chooseFile(ctx context.Context, c *candidate, name string) (*old
 	return &oldFile{name: names[2]}, nil
 }
 
-// findDoubt compares the new snapshot with that in the file, and returns nil if it may replace the file.
-func (f *oldFile) findDoubt(ctx context.Context, c *candidate, s *Saved) *doubt {
+// findDoubt compares the new snapshot with that in the file, and returns nil if it may replace the file. wasLost means
+// that a later snapshot was doubtful, so that other keys do not end the alert.
+func (f *oldFile) findDoubt(ctx context.Context, c *candidate, s *Saved, wasLost bool) *doubt {
 	m, old := s.Manifest, f.content
 	switch {
 	case old == nil:
@@ -107,8 +108,12 @@ func (f *oldFile) findDoubt(ctx context.Context, c *candidate, s *Saved) *doubt 
 		}
 		return d
 	}
-	if lost := m.Facts().WipeAfter(old.Facts()); lost != nil && !old.Corrupt {
+	lost, hasVanished := m.Facts().WipeAfter(old.Facts(), wasLost)
+	if lost != nil && !old.Corrupt {
 		return &doubt{ofLoss, "most keys have vanished, and " + repository.DescribeKeysLeft(lost)}
+	}
+	if hasVanished { // an application may have replaced them, or it writes again after an accident
+		f.keptAs = repository.KeptName(f.name, "deletion")
 	}
 	found, why := f.compareHistory(ctx, c, s)
 	switch {
@@ -142,7 +147,7 @@ func (f *oldFile) compareHistory(ctx context.Context, c *candidate, s *Saved) (r
 		found, why = c.askAboutChanges(ctx, []*mvccpb.KeyValue{changeOf(*last)}, nil)
 	}
 	if found == unproven {
-		f.keptAs = repository.KeptName(f.name, old.Revision)
+		f.keptAs, f.isRestored = repository.KeptName(f.name, fmt.Sprint("restore-", old.Revision)), true
 	}
 	return found, why
 }
@@ -150,8 +155,8 @@ func (f *oldFile) compareHistory(ctx context.Context, c *candidate, s *Saved) (r
 // hasBetterValues judges the zeros of the new snapshot, and reports whether it has a destroyed value that the file may have intact.
 func (f *oldFile) hasBetterValues(saved *Saved) bool {
 	previous := *f.content
-	previous.Name = ""                           // a file has no place in a repository
-	if f.keptAs != "" && previous.Zeros != nil { // an older backup may have had values that the file no longer has
+	previous.Name = ""                         // a file has no place in a repository
+	if f.isRestored && previous.Zeros != nil { // an older backup may have had values that the file no longer has
 		previous.Zeros = &repository.Zeros{Destroyed: previous.Zeros.Destroyed}
 	}
 	saved.judgeZeros(&previous)

@@ -118,10 +118,14 @@ func (s *Saved) replace(ctx context.Context, old *oldFile, temp string, signing 
 	}
 	switch {
 	case old.keptAs != "":
-		if err := old.keep(folder, hasManifest); err != nil {
+		if err := old.keep(ctx, folder, hasManifest); err != nil {
 			return err
 		}
-		s.Warnings = append(s.Warnings, fmt.Sprintf("the cluster was restored, and may lack writes that %s had; that snapshot stays as %s until you delete it", old.name, old.keptAs))
+		why := "old keys of %s have vanished; that snapshot stays as %s until this happens again"
+		if old.isRestored {
+			why = "the cluster was restored, and may lack writes that %s had; that snapshot stays as %s until you delete it"
+		}
+		s.Warnings = append(s.Warnings, fmt.Sprintf(why, old.name, old.keptAs))
 	case old.content != nil && s.Doubt == nil:
 		s.Notes = append(s.Notes, fmt.Sprintf("replaced the snapshot of %s at revision %d", old.content.CreatedAt.UTC().Format(time.RFC3339), old.content.EarliestRevision()))
 	}
@@ -132,20 +136,26 @@ func (s *Saved) replace(ctx context.Context, old *oldFile, temp string, signing 
 	return publish(ctx, folder, temp, m, signing)
 }
 
-// keep gives the file, and its manifest and signature, a name that no file has.
-func (f *oldFile) keep(folder *store.Folder, hasManifest bool) error {
-	for first, n := f.keptAs, 2; ; n++ {
+// keep renames the file, and its manifest and signature. After a restore, it chooses a name that no file has.
+func (f *oldFile) keep(ctx context.Context, folder *store.Folder, hasManifest bool) error {
+	for first, n := f.keptAs, 2; f.isRestored; n++ {
 		if _, err := os.Lstat(f.keptAs); err != nil {
 			break
 		}
 		f.keptAs = fmt.Sprintf("%s-%d", first, n)
 	}
-	endings := []string{""}
-	if hasManifest {
-		endings = append(endings, repository.ManifestSuffix, repository.ManifestSuffix+repository.SignatureSuffix)
+	from, to := filepath.Base(f.name), filepath.Base(f.keptAs)
+	endings := []string{"", repository.ManifestSuffix, repository.ManifestSuffix + repository.SignatureSuffix}
+	if earlier, _ := repository.ManifestOf(f.keptAs); earlier != nil { // of the file that this one replaces
+		if err := errors.Join(folder.Delete(ctx, to+endings[1]), folder.Delete(ctx, to+endings[2])); err != nil {
+			return err
+		}
+	}
+	if !hasManifest {
+		endings = endings[:1]
 	}
 	for _, ending := range endings {
-		if err := folder.Rename(filepath.Base(f.name)+ending, filepath.Base(f.keptAs)+ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := folder.Rename(from+ending, to+ending); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}

@@ -131,7 +131,7 @@ func TestTheLastSnapshotBeforeEachOfTwoAccidentsStays(t *testing.T) {
 	n.do(0, "db get DIR/etcd.db.emptied /second/39", "v")
 }
 
-func TestOtherKeysInThePlaceOfTheLostOnesDoNotReplaceTheFile(t *testing.T) {
+func TestAFileStaysIfOtherKeysHaveReplacedItsOwn(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ old, passing, later int }{{50, 150, 30}, {50, 10, 200}, {4, 2, 0}} {
 		n := startNightly(t, "")
@@ -144,12 +144,10 @@ func TestOtherKeysInThePlaceOfTheLostOnesDoNotReplaceTheFile(t *testing.T) {
 
 		n.run(0, "del", "", "--prefix", "--yes")
 		n.create("/new/", tc.later, "v")
-		n.save(3, "most keys have vanished", ".emptied")
+		n.save(0, "old keys .* have vanished.*before-deletion", ".before-deletion")
 		n.run(0, "compaction", "--physical", fmt.Sprint(n.revision()))
-		if err := os.Remove(n.dir + "/etcd.db.emptied"); err != nil {
-			t.Fatal(err)
-		}
-		n.save(3, "most keys have vanished", ".emptied")
+		n.save(0, "replaced the snapshot", ".before-deletion")
+		n.do(0, "db get DIR/etcd.db.before-deletion /app/3", "v")
 	}
 }
 

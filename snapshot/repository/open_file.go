@@ -61,11 +61,11 @@ func (s Signing) manifestOf(name string) (*Manifest, error) {
 	return m, err
 }
 
-// keptMark is in the name of a file that a save has kept, because the cluster was restored.
-const keptMark = ".before-restore-"
+// keptMark is in the name of a file that a save has kept.
+const keptMark = ".before-"
 
-// KeptName returns the name under which a save keeps a file with this revision. Its manifest and signature keep the old name inside.
-func KeptName(name string, revision int64) string { return fmt.Sprint(name, keptMark, revision) }
+// KeptName returns the name under which a save keeps a file from before an event. Its manifest and signature keep the old name inside.
+func KeptName(name, event string) string { return name + keptMark + event }
 
 // readManifest returns the manifest at path, or nil if there is none, or if it is not that of the file called name.
 func (s Signing) readManifest(path, name string) (*Manifest, error) {

@@ -207,19 +207,18 @@ func beforeFall(all []*Backup) *Backup {
 }
 
 // WipeAfter compares two snapshots of one history that are in no Timeline. It returns nil unless both are counted, and b lacks
-// the keys of the earlier one. No Vanishing keeps the earlier one, so it is enough that its oldest keys are gone, and that b is
-// not shown to have half of its keys. Other keys in their place do not count.
-func (b *Backup) WipeAfter(last *Backup) *Wipe {
+// the keys of the earlier one. wasLost means that a snapshot between them has lacked these keys. Only the latest Vanishing keeps an
+// earlier one, so half of the keys are enough. hasVanished means that there is no Wipe, but the oldest keys are gone.
+func (b *Backup) WipeAfter(last *Backup, wasLost bool) (_ *Wipe, hasVanished bool) {
 	if !b.isCounted() || !last.isCounted() {
-		return nil
+		return nil, false
 	}
 	before := last.Keys.KeyStats
 	e := &Wipe{KeysBefore: before.Keys, Sketch: before.Sketch, KeysNow: b.Keys.KeyStats.Keys}
-	losesOldest := last.losesOldestIn(b) || last.losesKeysIn(b)
-	if b.wipeSince([]*Backup{last}) != nil || (losesOldest && !b.ends(e, nil)) {
-		return e
+	if b.wipeSince([]*Backup{last}) != nil || last.shrinksIn(b) || (wasLost && !b.ends(e, nil)) {
+		return e, false
 	}
-	return nil
+	return nil, last.losesKeysIn(b) || (last.losesOldestIn(b) && b.Keys.KeyStats.lacksKeysOf(before))
 }
 
 // MayBeWipedAt reports whether a running cluster with so many keys, of any kind, can show a Wipe since its newest backup.
